@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 
-import { Client, Decimal, Float, Timestamp } from "dhlrs";
+import { Decimal, Float, Timestamp, connect } from "dhlrs";
 
 const SAMPLES = {
   price: new Decimal("12.50"),
@@ -19,7 +19,7 @@ const SAMPLES = {
 };
 
 const [url, job, ...rest] = process.argv.slice(2);
-const store = new Client(url).store("main");
+const store = connect(url, { exactFloats: true }).store("main");
 
 const jobs = {
   async write(path) {

@@ -16,7 +16,6 @@ const OPS = { GET: "get", PUT: "set", PATCH: "patch", POST: "append", DELETE: "r
 const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "move", "restore", "token", "why"];
 
 export class Endpoint {
-  answerBytesMax = Infinity;
   turns = new Turns();
   #tabs;
   #store;

@@ -15,9 +15,9 @@ export { Replica } from "./replica.js";
  * @typedef {import("./client/queries.js").Found<T>} Found
  */
 /** @typedef {import("./client/queries.js").Query} Query */
-/** @typedef {import("./client/store.js").ReadOptions} ReadOptions */
-/** @typedef {import("./client/store.js").WriteOptions} WriteOptions */
-/** @typedef {import("./client/store.js").Written} Written */
+/** @typedef {import("./client/document-store.js").ReadOptions} ReadOptions */
+/** @typedef {import("./client/writes.js").WriteOptions} WriteOptions */
+/** @typedef {import("./client/writes.js").Written} Written */
 /** @typedef {import("./replica.js").FileDescription} FileDescription */
 /** @typedef {import("./replica.js").Status} Status */
 /** @typedef {import("./replica.js").UnsentRecord} UnsentRecord */

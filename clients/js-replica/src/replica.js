@@ -9,11 +9,12 @@ import { warnOfQueryNotes } from "./client/warnings.js";
 import { harmless } from "./endpoint.js";
 import { exportOf } from "./export.js";
 
+/** @import { ReadOptions } from "./client/document-store.js" */
 /** @import { Request } from "./client/http.js" */
 /** @import { Target } from "./client/order.js" */
 /** @import { Path } from "./client/paths.js" */
 /** @import { HistoryRow } from "./client/rows.js" */
-/** @import { ReadOptions, WriteOptions, Written } from "./client/store.js" */
+/** @import { WriteOptions, Written } from "./client/writes.js" */
 
 /**
  * @typedef {object} Status

@@ -5,6 +5,8 @@ import { WriteOrder } from "./order.js";
 import { storeOf } from "./paths.js";
 import { Streams } from "./streams.js";
 
+/** @import { ReadOptions } from "./document-store.js" */
+
 /**
  * @typedef {object} ConnectOptions
  * @property {import("./bearer.js").Token} [token]
@@ -47,12 +49,17 @@ export class Connection {
     await this.#nodes.user?.caller();
   }
 
-  /** @type {import("./client.js").Client["stores"]} The stores that the node reaches, and the nodes that have not answered. */
+  /**
+   * The stores that the node reaches, and the nodes that have not answered.
+   *
+   * @param {ReadOptions} [options]
+   * @returns {Promise<{ node: string, stores: Record<string, any>[], unanswered: string[] }>}
+   */
   async stores({ signal } = {}) {
     return (await this.#nodes.json("/v2/stores", { signal }, parseJson)).json;
   }
 
-  /** @type {import("./client.js").Client["status"]} The document of `/status`. */
+  /** @type {(options?: ReadOptions) => Promise<Record<string, any>>} The document of `/status`. */
   async status({ signal } = {}) {
     return (await this.#nodes.json("/v2/status", { signal }, parseJson)).json;
   }

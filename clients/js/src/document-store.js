@@ -1,30 +1,39 @@
-import { BaseStore } from "./base-store.js";
+import { backOff } from "./backoff.js";
 import { decode, formatDocument } from "./documents.js";
+import { DhlrsError } from "./errors.js";
 import { Followed } from "./followed.js";
 import { durationOf, withQuery } from "./http.js";
-import { Claim } from "./lock.js";
-import { checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
+import { Claim, delayRelease } from "./lock.js";
+import { checkSlashes, checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
-import { isPattern, pathOf } from "./paths.js";
+import { isPattern, namesAttributes, pathOf, segmentOf } from "./paths.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { RowFiles, mayHaveRowFiles } from "./row-files.js";
-import { listingOf } from "./rows.js";
+import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
+import { UpdateTurn, attributed } from "./update-turn.js";
 import { revive } from "./values.js";
 import { View } from "./view.js";
 import { warn, warnOfQueryNotes } from "./warnings.js";
-import { changesOf } from "./watch.js";
+import { documentChangesOf, typedChangesOf } from "./watch.js";
+import { formatStep, snapshotOf, withOptions, writtenOf } from "./writes.js";
 
 /** @import { Edit } from "./edits.js" */
-/** @import { Request } from "./http.js" */
+/** @import { Http, Request } from "./http.js" */
 /** @import { Lock } from "./lock.js" */
+/** @import { Target, WriteOrder } from "./order.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { PresentUser } from "./present-user.js" */
 /** @import { Found, Query } from "./queries.js" */
-/** @import { Listing } from "./rows.js" */
-/** @import { Position, ReadOptions, Step, WriteOptions, Written } from "./store.js" */
+/** @import { HistoryRow, Listing, Row } from "./rows.js" */
 /** @import { StreamOptions, Streams } from "./streams.js" */
 /** @import { Decimal, Float, Timestamp } from "./values.js" */
 /** @import { Change } from "./watch.js" */
+/** @import { Position, Step, WriteOptions, Written } from "./writes.js" */
+
+const UPDATE_ATTEMPTS_MAX = 500;
+const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
+
+/** @typedef {{ signal?: AbortSignal }} ReadOptions */
 
 /**
  * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
@@ -54,23 +63,28 @@ import { changesOf } from "./watch.js";
  */
 
 /** One store. `Connection.store` returns it. */
-export class DocumentStore extends BaseStore {
+export class DocumentStore {
+  #nodes;
   #streams;
-  #parse;
+  #order;
+  #tree;
+  #transactions;
   #own;
 
   /**
-   * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse"> & { user?: PresentUser }} nodes
+   * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser }} nodes
    * @param {Pick<Streams, "events">} streams
-   * @param {string} prefix
-   * @param {string} name
-   * @param {Pick<import("./order.js").WriteOrder, "inTurn" | "inSlot">} order
+   * @param {string} prefix The part of the URL that names another node, or an empty string.
+   * @param {string} name Percent-encoded.
+   * @param {Pick<WriteOrder, "inTurn" | "inSlot">} order
    */
   constructor(nodes, streams, prefix, name, order) {
-    super(nodes, `/v2${prefix}`, name, order);
+    this.#nodes = nodes;
     this.#streams = streams;
-    this.#parse = nodes.parse;
-    this.#own = OwnWrites.of(nodes, this._url(""));
+    this.#order = order;
+    this.#tree = `/v2${prefix}/stores/${name}`;
+    this.#transactions = `/v2${prefix}/transactions/${name}`;
+    this.#own = OwnWrites.of(nodes, this.#tree);
   }
 
   /**
@@ -95,7 +109,7 @@ export class DocumentStore extends BaseStore {
    */
   async read(path = "", { at, reach, files, signal, ...others } = {}) {
     warnOfQuery(others);
-    const found = await this._read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach, files }, signal });
+    const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach, files }, signal });
     return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
   }
 
@@ -108,7 +122,7 @@ export class DocumentStore extends BaseStore {
    * @returns {Promise<Found<Stated<T>>>}
    */
   async query(pattern, { signal, ...query } = {}) {
-    const { json, revision } = await this._http.json(this._url(pattern), { query: optionsOf(query), signal });
+    const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal });
     return foundOf(json, revision, { ...query, pattern });
   }
 
@@ -126,6 +140,46 @@ export class DocumentStore extends BaseStore {
       yield* found.rows;
       after = found.after;
     } while (after);
+  }
+
+  /**
+   * The bag nodes that match a pattern, without their content.
+   *
+   * @param {string} pattern
+   * @param {ReadOptions} [options]
+   * @returns {Promise<Row[]>}
+   */
+  async matches(pattern, { signal } = {}) {
+    if (!isPattern(pattern)) throw new DhlrsError("usage", `\`${pattern}\` is not a pattern: it has no \`*\``, { hint: "read a path with `get`" });
+    return (await this.#nodes.json(this._url(pattern), { signal })).json.map(decodeRow);
+  }
+
+  /**
+   * A bag node and a page of its children. `after` continues the list, and is `null` on the last page.
+   *
+   * @param {Path} [path]
+   * @param {ReadOptions & { after?: string, limit?: number }} [options] `limit` is at most 1,000, which is the default.
+   * @returns {Promise<{ node: Row, rows: Row[], after: string | null }>}
+   */
+  async children(path = "", { after, limit, signal } = {}) {
+    const { json } = await this.#nodes.json(this._url(path), { query: { children: true, after, limit }, signal });
+    const node = decodeRow(json.node);
+    const prefix = node.path === "" ? "" : `${node.path}.`;
+    const rows = json.rows.map((/** @type {any} */ row) => decodeRow({ ...row, path: prefix + pathOf([row.label]) }));
+    return { node, rows, after: json.after };
+  }
+
+  /**
+   * Who changed what, the newest entry first.
+   *
+   * @param {Path} [path]
+   * @param {ReadOptions & { siblings?: boolean, before?: string, limit?: number }} [options] `siblings` asks for the concurrent
+   *   writes of a value. `before` is the `stamp` of an entry.
+   * @returns {Promise<Listing<HistoryRow>>}
+   */
+  async history(path = "", { siblings, before, limit, signal } = {}) {
+    const { json, incompleteUntil } = await this.#nodes.json(this._url(path), { query: { history: true, siblings, before, limit }, signal });
+    return listingOf(json.map(decodeHistoryRow), incompleteUntil);
   }
 
   /**
@@ -147,7 +201,7 @@ export class DocumentStore extends BaseStore {
         if (event.name === "state" && event.data !== last) yield source.value(event);
         last = event.data;
       }
-    }, signal, this._http.user);
+    }, signal, this.#nodes.user);
   }
 
   /**
@@ -161,7 +215,7 @@ export class DocumentStore extends BaseStore {
    */
   view(path = "", options = {}) {
     if (typeof options === "function") throw new TypeError("`view` takes no callback: pass it to `subscribe` of the result");
-    return new View(pathOf(path), this.#source(path, options), this.#own, this._http.user);
+    return new View(pathOf(path), this.#source(path, options), this.#own, this.#nodes.user);
   }
 
   /**
@@ -184,7 +238,7 @@ export class DocumentStore extends BaseStore {
   async *#changes(path = "", { state = true, typed = false, items, files, ...options } = {}) {
     const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items, files };
     for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
-      yield* (query.typed ? changesOf : documentChangesOf)(name, this.#parse(data), pathOf(path), id);
+      yield* (query.typed ? typedChangesOf : documentChangesOf)(name, this.#nodes.parse(data), pathOf(path), id);
     }
   }
 
@@ -206,7 +260,7 @@ export class DocumentStore extends BaseStore {
     return this.#edit("set", path, { method: "PUT", query: { parts, files, confirm }, body: formatDocument(value) }, options);
   }
 
-  /** @type {BaseStore["remove"]} */
+  /** @type {(path: Path, options?: WriteOptions) => Promise<Written>} Removes a bag node with its content, or an attribute. */
   async remove(path, options) {
     return this.#edit("remove", path, { method: "DELETE" }, options);
   }
@@ -252,7 +306,7 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Adds to a number. `value` is the sum, unless the store runs an earlier version.
+   * Adds to a number. `value` is the sum.
    *
    * @type {(path: Path, amount: number | bigint | Decimal | Float, options?: WriteOptions) => Promise<Written & { value: any }>}
    */
@@ -271,18 +325,35 @@ export class DocumentStore extends BaseStore {
    * @param {Omit<WriteOptions, "if"> & FileOptions & { attemptsMax?: number }} [options] The default is 500 attempts.
    * @returns {Promise<Written & { value: T }>}
    */
-  async update(path, change, { files, ...options } = {}) {
+  async update(path, change, { files, attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others } = {}) {
     const checked = checkedChange(change);
-    return this._update(path, { files }, async (before, described) => {
-      const document = decode(before);
-      const rows = new RowFiles();
-      if (described) rows.mark(document, decode(described.json));
-      const value = await checked(document);
-      const body = formatDocument(rows.hasAny ? rows.describe(value) : value);
-      return [value, { method: "PUT", query: { update: true, files: files || rows.hasAny }, body }];
-      // A node of 0.1.1 does not know the option `files`.
-    }, options, async (before, read) =>
-      !files && mayHaveRowFiles(before) && read({ files: true }).catch((error) => error.kind !== "usage" && Promise.reject(error)));
+    if (Object(others).if?.holder) throw new TypeError("`update` takes no lock: use `get`, and `set` with `if`");
+    if (namesAttributes(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
+    const url = this._url(path);
+    const calledAtMs = Date.now();
+    const callers = this.#callers();
+    const read = (/** @type {FileOptions} */ query) => this.#order.inSlot(signal, () => this.#read(path, { query, signal, calledAtMs, callers, isInTurn: true }));
+    return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
+      const turn = new UpdateTurn(pathOf(path), leave);
+      for (let attempt = 1; ; attempt++) {
+        const before = await read({ files });
+        // Without its revision, the write would have no condition.
+        if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
+        const document = decode(before?.json);
+        const rows = new RowFiles();
+        if (!files && mayHaveRowFiles(before?.json)) rows.mark(document, decode((await read({ files: true }))?.json));
+        const value = await turn.run(() => checked(document));
+        const body = formatDocument(rows.hasAny ? rows.describe(value) : value);
+        const request = { method: "PUT", query: { update: true, files: files || rows.hasAny }, body };
+        const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
+        try {
+          return { ...writtenOf(await this.#order.inSlot(signal, () => this.#nodes.json(url, { callers, ...write }))), value };
+        } catch (error) {
+          if (!(error instanceof DhlrsError && error.kind === "precondition_failed" && attempt < attemptsMax)) throw error;
+        }
+        await backOff(attempt - 1, UPDATE_BACKOFF, signal);
+      }
+    });
   }
 
   /**
@@ -291,7 +362,34 @@ export class DocumentStore extends BaseStore {
    * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & FileOptions & { if?: Lock }) => Promise<Written>}
    */
   async transaction(steps, { files, ...options } = {}) {
-    return this._transaction(steps, formatDocument, options, { files });
+    const request = withOptions({ method: "POST", query: { files }, body: `[${steps.map(formatStep).join(",")}]` }, options);
+    return writtenOf(await this.#send(this.#transactions, request, steps));
+  }
+
+  /**
+   * Attaches a file to a bag node. The upload has no timeout.
+   *
+   * @param {Path} path
+   * @param {BodyInit} content
+   * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
+   * @returns {Promise<Written & { blob: string, size: number }>}
+   */
+  async attach(path, content, { name, type, signal, ...others } = {}) {
+    if (Object(others).if?.holder || Object(others).ttlMs) throw new TypeError("`attach` takes no lock and no `ttlMs`");
+    const headers = type === undefined ? undefined : { "Content-Type": type };
+    const request = { method: "PUT", query: { attachment: true, name }, headers, body: snapshotOf(content), isUntimed: true };
+    return this._write(this._url(path), request, { signal });
+  }
+
+  /**
+   * Begins the download of an attachment. Read it with `arrayBuffer()`, `blob()`, `text()` or `body`.
+   *
+   * @param {Path} path
+   * @param {ReadOptions} [options] `signal` and the timeout hold until the download has begun.
+   * @returns {Promise<Response>}
+   */
+  async fetch(path, { signal } = {}) {
+    return this.#nodes.send(this._url(path), { query: { attachment: true }, signal }, (response) => response);
   }
 
   /**
@@ -309,7 +407,7 @@ export class DocumentStore extends BaseStore {
    * @type {(path: Path, options?: ReadOptions) => Promise<number | null | undefined>}
    */
   async timeToLive(path, { signal } = {}) {
-    return (await this._read(path, { query: { ttl: true }, signal }))?.json.ttl_ms;
+    return (await this.#read(path, { query: { ttl: true }, signal }))?.json.ttl_ms;
   }
 
   /**
@@ -332,9 +430,9 @@ export class DocumentStore extends BaseStore {
     const url = this._url(path);
     // Only the first request waits for its turn. Behind other writes, a renewal or a release could come after the deadline.
     let requests = 0;
-    const callers = this._callers();
+    const callers = this.#callers();
     const claim = new Claim(pathOf(path), ttlMs, (request) =>
-      requests++ === 0 ? this._send(url, { callers, ...request }, [{ path }]) : this._http.json(url, { callers, ...request }));
+      requests++ === 0 ? this.#send(url, { callers, ...request }, [{ path }]) : this.#nodes.json(url, { callers, ...request }));
     return claim.hold(await claim.take(wait ? (waitMs ?? Infinity) : 0, signal), work);
   }
 
@@ -348,7 +446,7 @@ export class DocumentStore extends BaseStore {
   async removeWhere(pattern, { signal, ...choice }) {
     if (!choice.where) throw new TypeError("`removeWhere` needs the option `where`");
     const query = { ...choice, args: formatDocument(choice.args ?? {}) };
-    const { json } = await this._send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }]);
+    const { json } = await this.#send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }]);
     warnOfQueryNotes(pattern, json);
     return json;
   }
@@ -359,7 +457,7 @@ export class DocumentStore extends BaseStore {
    * @type {(path?: Path, options?: ReadOptions) => Promise<Listing<Record<string, any>>>}
    */
   async conflicts(path = "", { signal } = {}) {
-    const { json, incompleteUntil } = await this._http.json(this._url(path), { query: { conflicts: true }, signal });
+    const { json, incompleteUntil } = await this.#nodes.json(this._url(path), { query: { conflicts: true }, signal });
     return listingOf(decode(json), incompleteUntil);
   }
 
@@ -387,7 +485,7 @@ export class DocumentStore extends BaseStore {
    * @type {(path: Path, options?: ReadOptions) => Promise<Record<string, any>[]>}
    */
   async why(path, { signal } = {}) {
-    return (await this._http.json(this._url(path), { query: { why: true }, signal })).json;
+    return (await this.#nodes.json(this._url(path), { query: { why: true }, signal })).json;
   }
 
   /**
@@ -396,7 +494,62 @@ export class DocumentStore extends BaseStore {
    * @type {(path?: Path, options?: ReadOptions) => Promise<string>}
    */
   async token(path = "", { signal } = {}) {
-    return (await this._http.json(this._url(path), { query: { token: true }, signal })).json.token;
+    return (await this.#nodes.json(this._url(path), { query: { token: true }, signal })).json.token;
+  }
+
+  /**
+   * @protected
+   * @param {Path} path
+   */
+  _url(path) {
+    const text = pathOf(path);
+    checkSlashes(text, "bad_address");
+    return text === "" ? this.#tree : `${this.#tree}/${segmentOf(text)}`;
+  }
+
+  /**
+   * @protected
+   * @param {string} url The result of `_url`.
+   * @param {Request} request
+   * @param {WriteOptions} [options]
+   * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
+   */
+  async _write(url, request, options, target) {
+    const segment = url.slice(this.#tree.length + 1);
+    const path = segment.includes("%") ? decodeURIComponent(segment) : segment;
+    return writtenOf(await this.#send(url, withOptions(request, options), [{ path, if: options?.if, ...target }]));
+  }
+
+  /** @type {(path: Path, request: Request) => Promise<Awaited<ReturnType<Http["json"]>> | undefined>} `undefined`: it is missing. */
+  async #read(path, request) {
+    if (isPattern(path)) throw new DhlrsError("usage", `\`${path}\` is a pattern`, { hint: "find its matches with `query`" });
+    try {
+      return await this.#nodes.json(this._url(path), request);
+    } catch (error) {
+      if (error instanceof DhlrsError && error.kind === "missing") return undefined;
+      throw error;
+    }
+  }
+
+  /** Binds a write to the present user, before it waits. `undefined`: the connection lacks the option `presentUser`. */
+  #callers() {
+    return this.#nodes.user && [this.#nodes.user.caller()];
+  }
+
+  /**
+   * Sends a write in its turn.
+   *
+   * @param {string} url
+   * @param {Request} request
+   * @param {readonly Target[]} targets
+   */
+  #send(url, request, targets) {
+    const calledAtMs = Date.now();
+    const callers = request.callers ?? this.#callers();
+    const send = () => this.#nodes.json(url, { calledAtMs, callers, ...request });
+    const answer = this.#order.inTurn(this.#tree, attributed(targets), request.signal, () => this.#order.inSlot(request.signal, send));
+    delayRelease(request.query?.lock, answer);
+    return answer;
   }
 
   /**
@@ -409,7 +562,7 @@ export class DocumentStore extends BaseStore {
     if (typeof options?.if !== "string") {
       /** @type {unknown} */
       let value;
-      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#parse(request.body ?? "null"))), written, userChanges: this._http.user?.changes });
+      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(request.body ?? "null"))), written, userChanges: this.#nodes.user?.changes });
     }
     return written;
   }
@@ -426,15 +579,8 @@ export class DocumentStore extends BaseStore {
     return {
       isQuery,
       events: (signal) => this.#streams.events(withQuery(this._url(pattern), options), { signal, onConnection }),
-      value: ({ id, data }) => (isQuery ? foundOf(this.#parse(data), id, { ...query, pattern, isLive: true }) : decode(this.#parse(data))),
+      value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, { ...query, pattern }) : decode(this.#nodes.parse(data))),
       read: (signal) => (isQuery ? this.query(pattern, { ...query, files, signal }) : this.get(pattern, { files, signal })),
     };
   }
-}
-
-/** @type {typeof changesOf} */
-function documentChangesOf(name, json, path, revision) {
-  if (name === "state") return [{ kind: name, path, value: decode(json), revision }];
-  if (name !== "change") return changesOf(name, json, path, revision);
-  return decode(json).map((/** @type {any} */ { removed, ...change }) => ({ kind: removed ? "remove" : "set", ...change, revision }));
 }

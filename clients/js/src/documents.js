@@ -1,8 +1,9 @@
-// JSON below `/v2`, which comes back as it was written.
+// Documents as JSON, which comes back as it was written.
 
-import { checkDepth, entries } from "./trees.js";
 import { Float, decodeValue, formatValue, parseTyped, typeOf } from "./values.js";
 
+/** The steps of the longest path. The limit also ends the walk of an object that contains itself. */
+const DEPTH_STEPS_MAX = 64;
 /** The node takes an object with one such key for a value. So a key of the user gets one more `$`. */
 const TAG = /^\$+(dec|dt|b64|f)$/;
 
@@ -22,13 +23,14 @@ export const parseDocument = (text) => decode(parseTyped(text));
 
 /** @type {(value: any, depth: number) => string} */
 function format(value, depth) {
-  checkDepth(depth - 1);
+  if (depth - 1 > DEPTH_STEPS_MAX) throw new RangeError(`the value is nested more than ${DEPTH_STEPS_MAX} deep`);
   if (typeof value === "string") return JSON.stringify(value);
   if (Number.isSafeInteger(value) && value !== 0) return String(value);
   if (Array.isArray(value)) return `[${Array.from(value, (item) => format(item, depth + 1)).join(",")}]`;
   if (typeOf(value) !== "bag") return formatValue(Object.is(value, -0) ? new Float(value) : value);
+  const entries = value instanceof Map ? Array.from(value, ([key, member]) => [String(key), member]) : Object.entries(value);
   let members = "";
-  for (const [key, member] of entries(value)) {
+  for (const [key, member] of entries) {
     if (member !== undefined) members += `${members && ","}${JSON.stringify(key[0] === "$" && TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`;
   }
   return `{${members}}`;

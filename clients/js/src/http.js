@@ -1,6 +1,5 @@
 // One request, and its failures as errors.
 
-import { Bearer } from "./bearer.js";
 import { DhlrsError } from "./errors.js";
 import { exchange, fetchKind } from "./node-http.js";
 import { parseTyped } from "./values.js";
@@ -41,7 +40,7 @@ const SIZE_REFUSALS = {
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
-/** The URL, the token and the limits that all requests of a client share. */
+/** The URL, the token and the limits that all requests to one node share. */
 export class Http {
   #url;
   #prefix;
@@ -50,10 +49,10 @@ export class Http {
 
   /**
    * @param {string | URL} url
-   * @param {{ token?: import("./bearer.js").Token, presentUser?: boolean, timeoutMs?: number, answerBytesMax?: number }} options
-   * @param {Bearer} [bearer] The members of a cluster share one.
+   * @param {{ timeoutMs?: number, answerBytesMax?: number }} options
+   * @param {import("./bearer.js").Bearer} bearer The members of a cluster share one.
    */
-  constructor(url, { token, presentUser, timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX }, bearer = new Bearer({ token, presentUser })) {
+  constructor(url, { timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX }, bearer) {
     this.#url = urlOf(url);
     const { protocol, pathname, username, password } = this.#url;
     if (!/^https?:$/.test(protocol) || username || password) {

@@ -1,14 +1,11 @@
 // A client for the HTTP API of dhlrs, for browsers and Node.
 
-export { Client } from "./client.js";
 export { Connection, connect } from "./connection.js";
 export { DocumentStore } from "./document-store.js";
 export { formatDocument, parseDocument } from "./documents.js";
 export { Followed } from "./followed.js";
 export { DhlrsError } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
-export { Store } from "./store.js";
-export { entries } from "./trees.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
 
 /** @typedef {import("./lock.js").Lock} Lock */
@@ -21,11 +18,11 @@ export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } fr
 /** @typedef {import("./queries.js").Query} Query */
 /** @typedef {import("./rows.js").Row} Row */
 /** @typedef {import("./rows.js").HistoryRow} HistoryRow */
-/** @typedef {import("./store.js").Position} Position */
-/** @typedef {import("./store.js").ReadOptions} ReadOptions */
-/** @typedef {import("./store.js").Step} Step */
-/** @typedef {import("./store.js").WriteOptions} WriteOptions */
-/** @typedef {import("./store.js").Written} Written */
+/** @typedef {import("./writes.js").Position} Position */
+/** @typedef {import("./document-store.js").ReadOptions} ReadOptions */
+/** @typedef {import("./writes.js").Step} Step */
+/** @typedef {import("./writes.js").WriteOptions} WriteOptions */
+/** @typedef {import("./writes.js").Written} Written */
 /** @typedef {import("./values.js").Value} Value */
 /**
  * @template [T=any]

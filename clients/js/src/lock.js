@@ -88,11 +88,6 @@ export class Claim {
         while (this.#renewalMs() === 0) await this.#renew(signal);
         return token;
       } catch (error) {
-        if (this.#isLimited && is(error, "no_url")) {
-          // The usual retries pass over a member without `/v2`.
-          this.#isLimited = false;
-          continue;
-        }
         const isBusy = is(error, "precondition_failed");
         const isOutage = error instanceof DhlrsError && mayPass(error);
         // An outage from the start may be a wrong address, so it must have an end.
@@ -173,36 +168,7 @@ export class Claim {
     const wait = durationOf(Math.min(leftMs, WAIT_MS_MAX));
     const msMax = Math.min(this.#attemptMs, this.#isLimited ? Math.ceil(leftMs) : Infinity) + HOLD_MS;
     const request = { method: "PUT", query: { acquire: true, ttl: durationOf(this.#ttlMs), wait }, body: this.#body, signal };
-    try {
-      return (await this.#send({ ...request, msMax, isRetried: !this.#hasReachedStore && !this.#isLimited })).json.revision;
-    } catch (error) {
-      const last = error instanceof DhlrsError ? (error.cause ?? error) : error;
-      if (!is(last, "usage") && !is(last, "unsupported")) throw error;
-      return this.#poll(untilMs, signal);
-    }
-  }
-
-  /**
-   * Asks a node of the release 47a1107, which has no queue. If the lock is held, it fails once that is free.
-   *
-   * @type {(untilMs: number, signal?: AbortSignal) => Promise<number>}
-   */
-  async #poll(untilMs, signal) {
-    const query = { ttl: durationOf(this.#ttlMs), held: true };
-    try {
-      return (await this.#send({ method: "PUT", query, headers: { "If-None-Match": "*" }, body: this.#body, signal })).json.revision;
-    } catch (error) {
-      if (!is(error, "precondition_failed")) throw error;
-    }
-    this.#hasReachedStore = true;
-    for (let looks = 0; ; looks++) {
-      const found = await this.#send({ query: { ttl: true }, signal }).catch((error) => (is(error, "missing") ? null : Promise.reject(error)));
-      const hint = "a lock needs a path of its own";
-      if (found?.json.ttl_ms === null) throw new DhlrsError("exists", `${this.#path} is not a lock: it has no TTL`, { hint, status: 409 });
-      if (!found || performance.now() >= untilMs) break;
-      await backOff(looks, BACKOFF, signal);
-    }
-    throw new DhlrsError("precondition_failed", `another holder has the lock ${this.#path}`, { status: 412 });
+    return (await this.#send({ ...request, msMax, isRetried: !this.#hasReachedStore && !this.#isLimited })).json.revision;
   }
 }
 

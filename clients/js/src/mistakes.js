@@ -1,4 +1,4 @@
-// The causes and remedies of common mistakes. A call that the release 0.1.1 accepts gets only a warning.
+// The causes and remedies of common mistakes. A call that can succeed gets only a warning.
 
 import { DhlrsError } from "./errors.js";
 import { syntaxOf } from "./paths.js";
@@ -35,7 +35,7 @@ export function warnOfCallback(method, options) {
 /** @param {object} options Those that a read does not know. */
 export function warnOfQuery(options) {
   const name = QUERY_OPTIONS.find((name) => name in options);
-  if (name) warn(`\`get\` and \`read\` ignore \`${name}\`, and return everything: use \`connect(url).store(name).query("PATH.*", { ${name} })\``);
+  if (name) warn(`\`get\` and \`read\` ignore \`${name}\`, and return everything: use \`query("PATH.*", { ${name} })\``);
 }
 
 /**

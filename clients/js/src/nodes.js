@@ -52,17 +52,11 @@ export class Nodes {
     /** @type {(text: string) => any} */
     this.parse = exactFloats ? parseTyped : parseJson;
     this.#batches = new Map(this.#all.map((http) => [http, new Batches(http, this.parse)]));
-    this.answerBytesMax = this.present.answerBytesMax;
   }
 
   /** The node that gets the next request. */
   get present() {
     return this.#all[0];
-  }
-
-  /** @param {DhlrsError} error */
-  isOldMember({ kind }) {
-    return kind === "no_url" && this.#all.length > 1;
   }
 
   /** @param {Http} failed */
@@ -147,10 +141,8 @@ export class Nodes {
         return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { msMax: ATTEMPT_MS, ...keyed } : keyed);
       } catch (error) {
         if (!(error instanceof DhlrsError)) throw error;
-        if (error.kind === "unsupported" && keyed !== request && !isInDoubt) return send(http, request);
-        if (error.kind === "no_url") error.hint = "check the URL; a node of an earlier version needs `new Client(url)`";
         isInDoubt ||= error.kind === "outcome_unknown";
-        if (mayPass(error) || this.isOldMember(error)) {
+        if (mayPass(error)) {
           this.leave(http);
           await backOff(failures, BACKOFF, request.signal);
           if (Date.now() < deadline && !request.signal?.aborted) continue;

@@ -5,7 +5,7 @@
 /**
  * `userChanges` is the count of the changes of the present user before the call.
  *
- * @typedef {Edit & { written: Promise<import("./store.js").Written>, userChanges?: number }} OwnWrite
+ * @typedef {Edit & { written: Promise<import("./writes.js").Written>, userChanges?: number }} OwnWrite
  */
 
 /** @type {WeakMap<object, Map<string, OwnWrites>>} */

@@ -59,16 +59,8 @@ export function scopeOf(path) {
   return { labels: labelsOf(text.slice(0, end)), isExact: special < 0 };
 }
 
-/**
- * The attributes that a path names: `undefined` for a bag node, else `"one"` or `"several"`.
- *
- * @param {Path} path
- */
-export function attributesNamed(path) {
-  const names = pathOf(path).replace(/\\./gs, "_").split("?")[1];
-  if (names === undefined) return undefined;
-  return names === "" || names.includes("&") ? "several" : "one";
-}
+/** @param {Path} path */
+export const namesAttributes = (path) => syntaxOf(pathOf(path)).includes("?");
 
 /** @param {string} text */
 export function segmentOf(text) {

@@ -3,6 +3,8 @@
 import { DhlrsError } from "./errors.js";
 import { parseJson } from "./json.js";
 
+/** @import { Event } from "./streams.js" */
+
 /** The pause between two checks of the user, while a stream or a view is open. */
 const POLL_MS = 1_000;
 /** The wait for the function in a check. After it, the user counts as unchanged. */
@@ -97,25 +99,23 @@ export class PresentUser {
   }
 
   /**
-   * The items of a stream, which is opened again for each new user. No item of one user is yielded to the next.
+   * The events of a stream, which is opened again for each new user. No event of one user is yielded to the next.
    *
-   * @template T
    * @param {{ after?: string, signal?: AbortSignal }} options
-   * @param {(options: { after?: string, signal: AbortSignal }) => AsyncGenerator<T, void>} open
-   * @param {"name" | "kind"} type The field with the type of an item.
-   * @returns {AsyncGenerator<T, void>}
+   * @param {(options: { after?: string, signal: AbortSignal }) => AsyncGenerator<Event, void>} open
+   * @returns {AsyncGenerator<Event, void>}
    */
-  async *stream({ after, signal }, open, type) {
+  async *stream({ after, signal }, open) {
     for (let hasBegun = after !== undefined; !signal?.aborted; after = undefined) {
       const turn = new AbortController();
       const end = () => turn.abort();
       signal?.addEventListener("abort", end, { signal: turn.signal });
       this.onChange(end, turn.signal);
       try {
-        for await (const item of open({ after, signal: turn.signal })) {
+        for await (const event of open({ after, signal: turn.signal })) {
           await this.check();
           if (turn.signal.aborted) break;
-          yield hasBegun && Object(item)[type] === "begin" ? { ...item, [type]: "gap" } : item;
+          yield hasBegun && event.name === "begin" ? { ...event, name: "gap" } : event;
           hasBegun = true;
         }
       } finally {

@@ -41,16 +41,12 @@ export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count
 /**
  * The result in an answer. It warns if the result is cut, and the caller has given neither a limit nor a cursor.
  *
- * @type {(json: any, revision: string, asked: Query & { pattern: string, isLive?: boolean }) => Found}
+ * @type {(json: any, revision: string, asked: Query & { pattern: string }) => Found}
  */
-export function foundOf(json, revision, { pattern, limit, after, isLive }) {
-  const { rows, count } = json;
-  // A node of 0.1.1 sends no `more`, and in a stream no cursor either.
-  const mayBeCut = typeof count === "number" && !after ? count > rows.length : rows.length >= (limit ?? ROWS);
-  const more = json.more ?? (isLive ? mayBeCut : Boolean(json.after));
-  if (more && limit === undefined && !after) {
+export function foundOf(json, revision, { pattern, limit, after }) {
+  if (json.more && limit === undefined && !after) {
     warn(`more records match \`${pattern}\` than fit in one result (${ROWS} by default): give a \`limit\`, or read all with \`queryAll\``);
   }
   warnOfQueryNotes(pattern, json);
-  return { ...decode(json), more, revision };
+  return { ...decode(json), revision };
 }

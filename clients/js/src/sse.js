@@ -5,7 +5,7 @@ import { tooLarge } from "./http.js";
 
 /**
  * The events of a body. An event that the end of the body cuts off is dropped. One with over `bytesMax` has an `error` in place
- * of its data, and is the last. An id without data is the event `progress`.
+ * of its data, and is the last. An event with only an id has the data `null`.
  *
  * @param {ReadableStream<Uint8Array>} body
  * @param {{ silenceMsMax: number, bytesMax: number, signal?: AbortSignal }} limits
@@ -32,9 +32,7 @@ export async function* eventsOf(body, { silenceMsMax, bytesMax, signal }) {
         if (name === "data" && fields.has(name)) fields.set(name, `${fields.get(name)}\n${text}`);
         else if (name) fields.set(name, text);
         if (line !== "" && line !== "\r") continue;
-        const data = fields.get("data");
-        if (data !== undefined) yield { name: fields.get("event") ?? "message", id: fields.get("id"), data };
-        else if (fields.has("id")) yield { name: fields.get("event") ?? "progress", id: fields.get("id"), data: "null" };
+        if (fields.has("data") || fields.has("id")) yield { name: fields.get("event") ?? "message", id: fields.get("id"), data: fields.get("data") ?? "null" };
         fields.clear();
         bytes = 0;
       }

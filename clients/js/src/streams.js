@@ -4,7 +4,6 @@ import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
 import { errorOf, failureOf } from "./http.js";
 import { eventsOf } from "./sse.js";
-import { RECONNECT, SILENCE_MS_MAX, streamOf } from "./watch.js";
 
 /** @import { Nodes } from "./nodes.js" */
 
@@ -12,9 +11,19 @@ import { RECONNECT, SILENCE_MS_MAX, streamOf } from "./watch.js";
 const SUBSCRIPTIONS_MAX = 1_024;
 /** A reader with so many waiting events leaves the stream, and resumes when it has taken them. */
 const WAITING_EVENTS_MAX = 256;
+/** The server sends a comment every 15 s, so this is two missed ones. */
+const SILENCE_MS_MAX = 35_000;
+const RECONNECT = { firstMs: 100, msMax: 2_000 };
 
 /** @typedef {{ name: string, id: string, data: string }} Event */
-/** @typedef {Pick<import("./watch.js").WatchOptions, "after" | "signal" | "onConnection">} StreamOptions */
+
+/**
+ * @typedef {object} StreamOptions
+ * @property {string} [after] The revision up to which the caller has all changes.
+ * @property {AbortSignal} [signal] Ends the iteration without an error.
+ * @property {(error: DhlrsError | null) => void} [onConnection] Gets `null` when the stream opens, and the error when it is lost
+ *   or cannot be opened.
+ */
 
 /**
  * @typedef {object} Subscription
@@ -43,7 +52,7 @@ export class Streams {
    * @returns {AsyncGenerator<Event, void>}
    */
   events(url, options) {
-    return this.#nodes.user?.stream(options, (own) => this.#events(url, { ...options, ...own }), "name") ?? this.#events(url, options);
+    return this.#nodes.user?.stream(options, (own) => this.#events(url, { ...options, ...own })) ?? this.#events(url, options);
   }
 
   /** @type {Streams["events"]} */
@@ -128,13 +137,20 @@ export class Streams {
       if (!retry) throw new DhlrsError("unavailable", "the node has closed the stream");
     } catch (cause) {
       const error = failureOf(cause);
-      if (!turn.aborted) all.forEach((one) => (http.isFinal(error) && !this.#nodes.isOldMember(error) ? one.take(error) : one.report(error)));
+      if (!turn.aborted) all.forEach((one) => (http.isFinal(error) ? one.take(error) : one.report(error)));
     } finally {
       clearTimeout(retry);
       stop.abort();
     }
     if (!turn.aborted) this.#nodes.leave(http);
   }
+}
+
+/** @param {Response} response */
+async function streamOf({ body, headers }) {
+  if (body && headers.get("Content-Type")?.startsWith("text/event-stream")) return body;
+  await body?.cancel();
+  throw new DhlrsError("bad_answer", "the answer is not an event stream");
 }
 
 /**

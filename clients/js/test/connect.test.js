@@ -43,22 +43,16 @@ test("a snapshot stays the same object, also when React subscribes twice", async
   assert.equal(getSnapshot(), getSnapshot());
 });
 
-test("a store without keys gets the write once more, unless it may have it already", async (t) => {
-  for (const [kinds, keys] of [[["unsupported", "outcome_unknown"], [true, false]], [["outcome_unknown", "unsupported"], [true, true]]]) {
+test("a refused write is not sent again, and stays in doubt after a lost answer", async (t) => {
+  for (const kinds of [["unsupported"], ["outcome_unknown", "unsupported"]]) {
     const seen = [];
     const url = await mockServer(t, ({ headers }, response) => {
       const kind = kinds[seen.push("idempotency-key" in headers) - 1];
       response.writeHead(kind === "unsupported" ? 409 : 504).end(JSON.stringify({ error: { kind, message: "" } }));
     });
-    await assert.rejects(connect(url).store("main").add("n", 1), { kind: "outcome_unknown" });
-    assert.deepEqual(seen, keys);
+    await assert.rejects(connect(url).store("main").add("n", 1), { kind: kinds[0] });
+    assert.deepEqual(seen, kinds.map(() => true));
   }
-});
-
-test("a member without /v2 is passed over", async (t) => {
-  const old = await mockServer(t, (_, response) => response.writeHead(404).end('{"error":{"kind":"no_url","message":""}}'));
-  await connect([old, node.url]).store("main").set("upgraded", 1);
-  for await (const value of connect([old, node.url]).store("main").follow("upgraded")) return assert.equal(value, 1);
 });
 
 test("a write sets a time to live, and `expire` changes it", async () => {

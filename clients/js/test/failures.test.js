@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Client } from "dhlrs";
+import { connect } from "dhlrs";
 
 import { TestNode, mockServer } from "./node.js";
 
@@ -16,11 +16,11 @@ for (const [name, fail] of Object.entries(FAILURES)) {
   test(`after ${name}, the outcome of an update is unknown, and it is not repeated`, async (t) => {
     let writes = 0;
     const url = await mockServer(t, (request, answer) => {
-      if (request.method === "GET") return answer.writeHead(200, { ETag: '"a/1"' }).end('{"$value":1,"attrs":{}}');
+      if (request.method === "GET") return answer.writeHead(200, { ETag: '"a/1"' }).end("1");
       writes++;
       fail(answer);
     });
-    await assert.rejects(new Client(url, { timeoutMs: 2_000 }).store("main").update("n", (n) => n + 1), { kind: "outcome_unknown" });
+    await assert.rejects(connect(url, { timeoutMs: 2_000, retryMs: 0 }).store("main").update("n", (n) => n + 1), { kind: "outcome_unknown" });
     assert.equal(writes, 1);
   });
 }
@@ -29,16 +29,16 @@ test("a write to a node that has stopped is known not to be applied", async (t) 
   const node = await new TestNode().start();
   t.after(() => node.stop());
   await node.kill();
-  await assert.rejects(new Client(node.url).store("main").set("n", 1), { kind: "unavailable", status: null });
+  await assert.rejects(connect(node.url, { retryMs: 0 }).store("main").set("n", 1), { kind: "unavailable", status: null });
 });
 
 test("an answer that is not from a node is an error, not a missing value", async (t) => {
   const answers = { html: [200, "<html>"], lost: [404, "Not Found"], moved: [307, ""], deep: [200, "[".repeat(900)], long: [200, " ".repeat(2_000)] };
   const url = await mockServer(t, (request, answer) => {
-    const [status, body] = answers[/^\/prefix\/stores\/main\/(\w+)/.exec(request.url)[1]];
+    const [status, body] = answers[/^\/prefix\/v2\/stores\/main\/(\w+)/.exec(request.url)[1]];
     answer.writeHead(status, { Location: "/" }).end(body);
   });
-  const store = new Client(`${url}/prefix/`, { answerBytesMax: 1_000 }).store("main");
+  const store = connect(`${url}/prefix/`, { answerBytesMax: 1_000 }).store("main");
   for (const path of ["html", "lost", "moved", "deep"]) await assert.rejects(store.get(path), { kind: "bad_answer" }, path);
   await assert.rejects(store.get("long"), { kind: "too_large" });
 });

@@ -6,7 +6,7 @@ import { Http } from "../src/http.js";
 import { connect } from "../src/index.js";
 import { mockServer } from "./node.js";
 
-const STATUS = { precondition_failed: 412, unavailable: 503, usage: 400, missing: 404 };
+const STATUS = { precondition_failed: 412, unavailable: 503 };
 const { json } = Http.prototype;
 
 /** A store at two members, which give these answers in turn: a kind of error, `silence`, or `ok`, as after the last one. */
@@ -46,12 +46,6 @@ test("the renewal and the release leave a silent member", async (t) => {
   await store.lock("pier", () => once(events, "ok"), { ttlMs: 32_000 });
   assert.deepEqual(calls.slice(0, 3), ["a PUT acquire", "a POST expire", "b POST expire"]);
   assert.deepEqual(calls.slice(3).sort(), ["a DELETE lock", "b DELETE lock"]);
-});
-
-test("a node without queues is polled", async (t) => {
-  const { store, calls } = await scripted(t, ["usage", "precondition_failed", "ok", "missing", "usage"]);
-  await store.lock("pier", () => {});
-  assert.deepEqual(calls, ["PUT acquire", "PUT ttl", "GET ttl", "GET ttl", "PUT acquire", "PUT ttl", "DELETE lock"].map((call) => `a ${call}`));
 });
 
 test("a limit replaces the time for retries", async (t) => {

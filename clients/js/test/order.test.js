@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setImmediate as tick } from "node:timers/promises";
 
-import { Client, connect } from "../src/index.js";
+import { connect } from "../src/index.js";
 import { TestNode, warningsOf } from "./node.js";
 
 const node = new TestNode();
@@ -101,11 +101,10 @@ test("the wait of a write counts towards its retries only during an outage", asy
 });
 
 test("updates take their turn among other writes", async () => {
-  for (const store of [connect(node.url).store("main"), new Client(node.url).store("main")]) {
-    const extend = (letter) => store.update("word", async (word) => word + letter);
-    const results = await Promise.all([store.set("word", "t"), extend("e"), extend("a"), store.set("word", "o"), extend("x")]);
-    assert.deepEqual([results[2].value, await store.get("word")], ["tea", "ox"]);
-  }
+  const store = connect(node.url).store("main");
+  const extend = (letter) => store.update("word", async (word) => word + letter);
+  const results = await Promise.all([store.set("word", "t"), extend("e"), extend("a"), store.set("word", "o"), extend("x")]);
+  assert.deepEqual([results[2].value, await store.get("word")], ["tea", "ox"]);
 });
 
 test("the function of an update can wait for a write of its own path", async (t) => {

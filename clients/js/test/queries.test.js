@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
 import { connect } from "../src/index.js";
-import { TestNode, mockServer, warningsOf } from "./node.js";
+import { TestNode, warningsOf } from "./node.js";
 
 const NUMBERS = Array.from({ length: 2_050 }, (_, at) => at);
 
@@ -40,20 +40,10 @@ test("`queryAll` gives each row, and warns only of notes", async (t) => {
   assert.match(warnings.pop(), /pirce/);
 });
 
-test("without `more` from the node, a cursor or a full live result stands for it", async (t) => {
-  let answer;
-  const url = await mockServer(t, ({ method }, response) => {
-    const json = JSON.stringify({ rows: [{}, {}], count: null, after: null, notes: [], ...answer });
-    if (method === "GET") response.end(json);
-    else response.writeHead(200, { "Content-Type": "text/event-stream" }).write(`event: state 0\ndata: ${json}\n\n`);
-  });
-  const earlier = connect(url).store("main");
-  const read = (limit) => earlier.query("*", { limit });
-  const follow = (limit) => first(earlier.follow("*", { limit }));
-  for (const [own, ask, limit, more] of [
-    [{}, read, 2, false], [{ after: "c" }, read, 2, true], [{}, follow, 2, true], [{}, follow, 3, false], [{ more: false }, follow, 2, false],
-  ]) {
-    answer = own;
-    assert.equal((await ask(limit)).more, more);
-  }
+test("a followed result keeps `more` current beyond its limit", { timeout: 60_000 }, async (t) => {
+  await store.set("hall.rows.r1", 1);
+  const results = store.follow("hall.rows.*", { limit: 1, signal: t.signal })[Symbol.asyncIterator]();
+  assert.equal((await results.next()).value.more, false);
+  await store.set("hall.rows.r2", 2);
+  assert.equal((await results.next()).value.more, true);
 });

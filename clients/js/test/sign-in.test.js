@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Client, connect } from "../src/index.js";
+import { connect } from "../src/index.js";
 import { TestNode, mockServer } from "./node.js";
 
 const SECRET = "a-secret-that-only-these-tests-use";
@@ -24,14 +24,12 @@ function tokenOf(sub, seconds = 600) {
 }
 
 test("concurrent writes share the renewal of a token, and each acts once", async () => {
-  for (const [sub, open] of Object.entries({ ida: connect, ivo: (...all) => new Client(...all) })) {
-    let calls = 0;
-    const store = open(node.url, { token: async () => tokenOf(sub, calls++ === 0 ? -5 : 600) }).store("main");
-    await Promise.all(Array.from({ length: 12 }, () => store.add([sub, "goals"], 1)));
-    assert.deepEqual([await store.get([sub, "goals"]), calls], [12, 2]);
-    await store.attach([sub, "photo"], new Blob(["a portrait"]).stream());
-    assert.equal(calls, 3);
-  }
+  let calls = 0;
+  const store = connect(node.url, { token: async () => tokenOf("ida", calls++ === 0 ? -5 : 600) }).store("main");
+  await Promise.all(Array.from({ length: 12 }, () => store.add("ida.goals", 1)));
+  assert.deepEqual([await store.get("ida.goals"), calls], [12, 2]);
+  await store.attach("ida.photo", new Blob(["a portrait"]).stream());
+  assert.equal(calls, 3);
 });
 
 test("a watch outlives its token and an outage of the login, and misses nothing", async () => {
@@ -54,25 +52,21 @@ test("a watch outlives its token and an outage of the login, and misses nothing"
   assert.deepEqual(seen, [["state", 0], ["set", 1], ["set", 2], ["set", 3]]);
 });
 
-const CLIENTS = [connect, (...all) => new Client(...all)];
-
 /** A connection of the user `session.user`. */
-function asPresentUser(open, user, url = node.url) {
+function asPresentUser(user, url = node.url) {
   const session = { user };
-  session.connection = open(url, { token: async () => session.user && tokenOf(session.user), presentUser: true });
+  session.connection = connect(url, { token: async () => session.user && tokenOf(session.user), presentUser: true });
   return [session.connection.store("main"), session];
 }
 
 test("with presentUser, each request is sent as the user who is signed in", async () => {
-  for (const open of CLIENTS) {
-    const [store, session] = asPresentUser(open, "lea");
-    await store.set("lea.club", "north");
-    session.user = null;
-    await assert.rejects(store.set("lea.club", "south"), { kind: "no_token" });
-    session.user = "max";
-    await assert.rejects(store.get("lea.club"), { kind: "denied" });
-    await store.set("max.club", "east");
-  }
+  const [store, session] = asPresentUser("lea");
+  await store.set("lea.club", "north");
+  session.user = null;
+  await assert.rejects(store.set("lea.club", "south"), { kind: "no_token" });
+  session.user = "max";
+  await assert.rejects(store.get("lea.club"), { kind: "denied" });
+  await store.set("max.club", "east");
   assert.throws(() => connect(node.url, { token: "fixed", presentUser: true }), /must be a function/);
 });
 
@@ -83,16 +77,14 @@ test("with presentUser, the function learns that a node has refused its cached t
 });
 
 test("no waiting write is sent as the next user, also in a batch with that user's writes", async () => {
-  for (const [at, open] of CLIENTS.entries()) {
-    const [store, session] = asPresentUser(open, "lea");
-    const path = (name) => ["lobby", `round${at}`, name];
-    const former = [store.set(path("a"), 1), store.set(path("a"), 2), store.add(path("b"), 1), store.update(path("c"), () => 1)];
-    session.user = "max";
-    const next = [store.set(path("d"), 1), store.set(path("a"), 3)];
-    await Promise.all([...former.map((write) => assert.rejects(write, { kind: "user_changed" })), ...next]);
-    assert.deepEqual(await store.get(`lobby.round${at}`), { a: 3, d: 1 });
-    await assert.rejects(store.update(path("a"), () => (session.user = "lea")), { kind: "user_changed" });
-  }
+  const [store, session] = asPresentUser("lea");
+  const path = (name) => ["lobby", "round", name];
+  const former = [store.set(path("a"), 1), store.set(path("a"), 2), store.add(path("b"), 1), store.update(path("c"), () => 1)];
+  session.user = "max";
+  const next = [store.set(path("d"), 1), store.set(path("a"), 3)];
+  await Promise.all([...former.map((write) => assert.rejects(write, { kind: "user_changed" })), ...next]);
+  assert.deepEqual(await store.get("lobby.round"), { a: 3, d: 1 });
+  await assert.rejects(store.update(path("a"), () => (session.user = "lea")), { kind: "user_changed" });
 });
 
 test("neither a retry nor an answer passes to the next user", async (t) => {
@@ -102,7 +94,7 @@ test("neither a retry nor an answer passes to the next user", async (t) => {
     if (method === "GET") response.end('"private"');
     else response.destroy();
   });
-  const [store, session] = asPresentUser(connect, "lea", url);
+  const [store, session] = asPresentUser("lea", url);
   await assert.rejects(store.add("lobby.n", 1), { kind: "outcome_unknown" });
   await assert.rejects(store.get("lea"), { kind: "user_changed" });
   assert.equal(requests, 2);
@@ -110,24 +102,22 @@ test("neither a retry nor an answer passes to the next user", async (t) => {
 
 test("a watch reopens for the next user, and shows that user no event of the former", async () => {
   const lea = connect(node.url, { token: tokenOf("lea") }).store("main");
-  for (const open of CLIENTS) {
-    await lea.set("lobby.door", "shut");
-    const [store, session] = asPresentUser(open, "lea");
-    const [own, shared, bare] = [store.watch("lea"), store.watch("lobby.door"), store.watch("lobby.door", { state: false })];
-    await Promise.all([own, shared, bare].map((watch) => watch.next()));
-    await lea.set("lea.pin", Math.random());
-    await lea.set("lobby.door", "open");
-    session.user = "max";
-    await assert.rejects(own.next(), { kind: "denied" });
-    const { kind, value } = (await shared.next()).value;
-    assert.deepEqual([kind, value, (await bare.next()).value.kind], ["state", "open", "gap"]);
-    session.user = null;
-    await Promise.all([shared, bare].map((watch) => assert.rejects(watch.next(), { kind: "no_token" })));
-  }
+  await lea.set("lobby.door", "shut");
+  const [store, session] = asPresentUser("lea");
+  const [own, shared, bare] = [store.watch("lea"), store.watch("lobby.door"), store.watch("lobby.door", { state: false })];
+  await Promise.all([own, shared, bare].map((watch) => watch.next()));
+  await lea.set("lea.pin", Math.random());
+  await lea.set("lobby.door", "open");
+  session.user = "max";
+  await assert.rejects(own.next(), { kind: "denied" });
+  const { kind, value } = (await shared.next()).value;
+  assert.deepEqual([kind, value, (await bare.next()).value.kind], ["state", "open", "gap"]);
+  session.user = null;
+  await Promise.all([shared, bare].map((watch) => assert.rejects(watch.next(), { kind: "no_token" })));
 });
 
 test("views and listeners drop the value of the former user, and recover from a sign-out", { timeout: 60_000 }, async (t) => {
-  const [store, session] = asPresentUser(connect, "lea");
+  const [store, session] = asPresentUser("lea");
   await store.set("lea.motto", "onward");
   const all = [store.view("lea.motto"), store.follow("lea.motto")];
   for (const one of all) t.after(one.subscribe(() => {}));
@@ -145,15 +135,13 @@ test("views and listeners drop the value of the former user, and recover from a 
 });
 
 test("a watch waits for the renewal of an expired token, but ends at another refusal", async () => {
-  for (const open of CLIENTS) {
-    for (const presentUser of [true, false]) {
-      let seconds = -5;
-      const watch = (token, options) => open(node.url, { token, presentUser }).store("main").watch("ned", options);
-      const late = watch(() => tokenOf("ned", seconds), { onConnection: () => (seconds = 600) });
-      assert.equal((await late.next()).value.kind, "state");
-      await late.return();
-      await assert.rejects(watch(() => `${tokenOf("ned")}x`).next(), { kind: "no_token" });
-    }
+  for (const presentUser of [true, false]) {
+    let seconds = -5;
+    const watch = (token, options) => connect(node.url, { token, presentUser }).store("main").watch("ned", options);
+    const late = watch(() => tokenOf("ned", seconds), { onConnection: () => (seconds = 600) });
+    assert.equal((await late.next()).value.kind, "state");
+    await late.return();
+    await assert.rejects(watch(() => `${tokenOf("ned")}x`).next(), { kind: "no_token" });
   }
   await assert.rejects(connect(node.url, { token: tokenOf("ned", -5) }).store("main").watch("ned").next(), { kind: "no_token" });
 });

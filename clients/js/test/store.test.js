@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal, Float, Timestamp, connect, entries } from "dhlrs";
+import { Decimal, Float, Timestamp, connect } from "dhlrs";
 
 import { TestNode } from "./node.js";
 
 const node = new TestNode("--name", "test/main", "--store", "main", "--store", "field=replicated");
 let client, store;
 before(async () => {
-  client = new Client((await node.start()).url);
+  client = connect((await node.start()).url, { exactFloats: true });
   store = client.store("main");
 });
 after(() => node.stop());
@@ -43,18 +43,16 @@ test("labels that look like syntax are labels", async () => {
   const odd = await store.get("odd");
   assert.deepEqual(Object.keys(odd), labels);
   assert.equal(Object.getPrototypeOf(odd), Object.prototype);
-  for (const row of (await store.children("odd")).rows) {
-    assert.deepEqual(Object.entries(await store.get(row.path)), [[row.label, "1.5"]]);
+  for (const [at, row] of (await store.children("odd")).rows.entries()) {
+    assert.deepEqual(Object.entries(await store.get(row.path)), [[labels[at], "1.5"]]);
     assert.equal(await store.get(["odd", row.label, row.label]), "1.5");
   }
 });
 
-test("numeric labels keep their order", async () => {
+test("a Map gives numeric labels their order, and an update keeps it", async () => {
   const order = async () => (await store.children("numbered")).rows.map((row) => row.label);
   await store.set("numbered", new Map([["b", 0], ["10", 0], ["2", 0]]));
-  const bag = await store.get("numbered");
-  assert.deepEqual(entries(bag).map(([label]) => label), ["b", "10", "2"]);
-  await store.set("numbered", bag);
+  assert.deepEqual(await order(), ["b", "10", "2"]);
   await store.update("numbered", (own) => ({ ...own, 1: 0 }));
   assert.deepEqual(await order(), ["b", "10", "2", "1"]);
 });
@@ -69,7 +67,7 @@ test("a path that would name another bag node is refused", async () => {
 test("a value that a store would change is refused", async () => {
   const loop = {};
   loop.again = loop;
-  for (const value of [undefined, { a: undefined }, () => {}, new Set()]) await assert.rejects(store.set("bad", value), TypeError);
+  for (const value of [undefined, [undefined], () => {}, new Set()]) await assert.rejects(store.set("bad", value), TypeError);
   for (const value of [2n ** 63n, loop]) await assert.rejects(store.set("bad", value), RangeError);
   assert.throws(() => new Timestamp("2026-02-30T00:00:00Z"), TypeError);
   assert.throws(() => new Decimal(12.5), TypeError);
@@ -89,10 +87,12 @@ test("patch, append, add and remove change what they name", async () => {
   assert.deepEqual(await store.get("o"), { total: new Decimal("1.75"), weight: new Float(2), count: 2n ** 60n, log });
 });
 
-test("a patch or a transaction refuses what plain JSON cannot say", async () => {
+test("a patch or a transaction keeps values that look like types", async () => {
   for (const value of [{ list: [new Decimal("1")] }, { $dec: "1" }]) {
-    await assert.rejects(store.patch("plain", value), TypeError);
-    await assert.rejects(store.transaction([{ op: "set", path: "plain", value }]), TypeError);
+    await store.remove("plain");
+    await store.patch("plain.patched", value);
+    await store.transaction([{ op: "set", path: "plain.set", value }]);
+    assert.deepEqual(await store.get("plain"), { patched: value, set: value });
   }
 });
 
@@ -102,7 +102,7 @@ test("attributes are read and written by path", async () => {
   await store.set("dressed", 2);
   assert.deepEqual(await store.get("dressed?price"), new Decimal("2.0"));
   assert.deepEqual(await store.get("dressed?"), { price: new Decimal("2.0") });
-  assert.deepEqual((await store.read("dressed")).attrs, { price: new Decimal("2.0") });
+  assert.deepEqual((await store.children("dressed")).node.attrs, { price: new Decimal("2.0") });
   assert.equal(await store.get("dressed?other"), undefined);
 });
 
@@ -156,7 +156,7 @@ test("children come in pages, and matches as rows", async () => {
   const first = await store.children("paged", { limit: 2 });
   const second = await store.children("paged", { after: first.after });
   assert.deepEqual([first.node.children, first.rows.length, second.rows[0].path, second.after], [3, 2, "paged.2", null]);
-  assert.deepEqual((await store.query("paged.*.n")).map((row) => row.value), [1, new Decimal("2.0"), 3]);
+  assert.deepEqual((await store.matches("paged.*.n")).map((row) => row.value), [1, new Decimal("2.0"), 3]);
   await assert.rejects(store.get("paged.*"), { kind: "usage" });
 });
 
@@ -168,7 +168,7 @@ test("a replicated store has a history", async () => {
 });
 
 test("an equal value is written again only with `confirm`", async () => {
-  const field = connect(node.url).store("field");
+  const field = client.store("field");
   const writes = [];
   for (const confirm of [false, false, true]) {
     await field.set("gate", "shut", { confirm });
@@ -195,8 +195,8 @@ test("the token goes with requests and streams", async (t) => {
   t.after(() => locked.stop());
   writeFileSync(join(locked.folder, "tokens"), "example-token-for-this-test read\n", { mode: 0o600 });
   const { url } = await locked.start();
-  const reader = new Client(url, { token: "example-token-for-this-test" }).store("main");
-  await assert.rejects(new Client(url).store("main").watch().next(), { kind: "no_token", status: 401 });
+  const reader = connect(url, { token: "example-token-for-this-test" }).store("main");
+  await assert.rejects(connect(url).store("main").watch().next(), { kind: "no_token", status: 401 });
   await assert.rejects(reader.set("a", 1), { kind: "denied", status: 403 });
   for await (const change of reader.watch()) return assert.deepEqual([change.kind, change.value], ["state", {}]);
 });

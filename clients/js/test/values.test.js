@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal, Float, Timestamp, connect, revive, typeOf } from "../src/index.js";
+import { Decimal, Float, Timestamp, connect, revive, typeOf } from "../src/index.js";
 import { TestNode } from "./node.js";
 
 const node = new TestNode();
@@ -65,10 +65,9 @@ test("a clone is written with the types of its source", async () => {
   const bill = { tip: decimal("2.50"), paid: time("00.123456789"), rates: [decimal("0.190")], lines: [{ kg: new Float(2) }] };
   await store.set("source", bill);
   await store.set("clone", structuredClone(bill));
-  await new Client(node.url).store("main").set("first", structuredClone(bill));
   await store.update("clone", (old) => structuredClone(old));
-  const typed = new Client(node.url).store("main");
-  for (const path of ["clone", "first"]) assert.deepEqual(await typed.get(path), await typed.get("source"), path);
+  const typed = connect(node.url, { exactFloats: true }).store("main");
+  for (const path of ["source", "clone"]) assert.deepEqual(await typed.get(path), bill, path);
   assert.equal(typeOf(structuredClone(bill.tip)), "decimal");
   assert.equal(bill.tip.plus(structuredClone(bill.tip)).text, "5.00");
 });

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal, connect } from "dhlrs";
+import { Decimal, connect } from "dhlrs";
 
+import { eventsOf } from "../src/sse.js";
 import { TestNode, mockServer } from "./node.js";
 
 const node = new TestNode("--data", "data");
 let store;
-before(async () => (store = new Client((await node.start()).url).store("main")));
+before(async () => (store = connect((await node.start()).url).store("main")));
 after(() => node.stop());
 
 /** A function that returns the next change without its revision. */
@@ -22,10 +23,11 @@ function watching(t, own, path, options) {
 }
 
 const HEAD = { "Content-Type": "text/event-stream" };
-const event = (number, value) => `event: change\nid: a/${number}\ndata: [{"path":"p","value":${value},"reason":null}]\n\n`;
+const event = (number, value) => `event: change 0\nid: a/${number}\ndata: [{"path":"p","value":${value},"reason":null}]\n\n`;
+const afterOf = async (request) => JSON.parse((await request.toArray()).join(""))[0].after;
 
-test("a watch has the state, then typed changes", async (t) => {
-  const next = watching(t, store, "a");
+test("a typed watch has the state, then the changes of bag nodes", async (t) => {
+  const next = watching(t, store, "a", { typed: true });
   assert.deepEqual(await next(), { kind: "state", path: "a", value: undefined });
   await store.set("a", { n: new Decimal("1.0") }, { reason: "first" });
   await store.set("a?colour", "red");
@@ -65,40 +67,42 @@ test("a signal ends a watch that waits", async () => {
   assert.equal((await changes.next()).done, true);
 });
 
-test("a watch resumes after a cut event, `end`, silence and 503, and stops at 403", async (t) => {
+test("a watch resumes after a cut event, `away`, a closed stream and 503, and stops at 403", async (t) => {
   const ids = [];
   const refuse = (answer, status, kind) => answer.writeHead(status).end(JSON.stringify({ error: { kind, message: "no", hint: null } }));
   const answers = [
     (answer) => answer.writeHead(200, HEAD).end(event(1, 1) + event(2, 2).slice(0, -1)),
-    (answer) => answer.writeHead(200, HEAD).write(`${event(2, 2)}event: end\ndata: {"error":{"kind":"no_route","message":"gone"}}\n\n`),
-    (answer) => answer.writeHead(200, HEAD).write(`:\n\n${event(3, 3).replaceAll("\n", "\r\n")}`),
+    (answer) => answer.writeHead(200, HEAD).end(`${event(2, 2)}event: away 0\ndata: {"error":{"kind":"no_route","message":"gone"}}\n\n`),
+    (answer) => answer.writeHead(200, HEAD).end(`:\n\n${event(3, 3).replaceAll("\n", "\r\n")}`),
     (answer) => refuse(answer, 503, "overloaded"),
     (answer) => refuse(answer, 403, "denied"),
   ];
-  const url = await mockServer(t, (request, answer) => answers[ids.push(request.headers["last-event-id"]) - 1](answer));
+  const url = await mockServer(t, async (request, answer) => answers[ids.push(await afterOf(request)) - 1](answer));
   const [values, losses] = [[], []];
-  const options = { silenceMsMax: 1_500, onConnection: (error) => error && losses.push(error.kind) };
+  const options = { onConnection: (error) => error && losses.push(error.kind) };
   await assert.rejects(async () => {
-    for await (const change of new Client(url).store("main").watch("p", options)) values.push(change.value);
+    for await (const change of connect(url).store("main").watch("p", options)) values.push(change.value);
   }, { kind: "denied" });
   assert.deepEqual(values, [1, 2, 3]);
   assert.deepEqual(ids, [undefined, "a/1", "a/2", "a/3", "a/3"]);
-  assert.deepEqual(losses, ["unavailable", "no_route", "timeout", "overloaded"]);
+  assert.deepEqual(losses, ["unavailable", "no_route", "unavailable", "overloaded"]);
+});
+
+test("a silent stream counts as lost", async () => {
+  await assert.rejects(eventsOf(new ReadableStream(), { silenceMsMax: 20, bytesMax: 1_000 }).next(), { kind: "timeout" });
 });
 
 test("a watch resumes at the id of a heartbeat", async (t) => {
   const asked = [];
   const url = await mockServer(t, async (request, answer) => {
-    const isBundle = request.method === "POST";
-    const after = isBundle ? JSON.parse((await request.toArray()).join(""))[0].after : request.headers["last-event-id"];
-    if (asked.push(after) % 2) return answer.writeHead(200, HEAD).end(`${isBundle ? "event: progress 0\n" : ""}id: a/7\n\n`);
+    if (asked.push(await afterOf(request)) === 1) return answer.writeHead(200, HEAD).end("event: progress 0\nid: a/7\n\n");
     return answer.writeHead(403).end(JSON.stringify({ error: { kind: "denied", message: "no", hint: null } }));
   });
-  for (const client of [new Client(url), connect(url)]) await assert.rejects(client.store("main").watch("p").next(), { kind: "denied" });
-  assert.deepEqual(asked, [undefined, "a/7", undefined, "a/7"]);
+  await assert.rejects(connect(url).store("main").watch("p").next(), { kind: "denied" });
+  assert.deepEqual(asked, [undefined, "a/7"]);
 });
 
 test("an event that never ends is refused", async (t) => {
-  const url = await mockServer(t, (_, answer) => answer.writeHead(200, HEAD).write(`data: ${"x".repeat(5_000)}`));
-  await assert.rejects(new Client(url, { answerBytesMax: 1_000 }).store("main").watch().next(), { kind: "too_large" });
+  const url = await mockServer(t, (_, answer) => answer.writeHead(200, HEAD).write(`event: state 0\ndata: ${"x".repeat(5_000)}`));
+  await assert.rejects(connect(url, { answerBytesMax: 1_000 }).store("main").watch().next(), { kind: "too_large" });
 });

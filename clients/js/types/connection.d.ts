@@ -9,16 +9,18 @@ export class Connection {
     store(address: string): DocumentStore;
     /** With `presentUser`, call it after a sign-in or a sign-out. Views then change at once, instead of within a second. */
     checkUser(): Promise<void>;
-    stores({ signal }?: {
-        signal?: AbortSignal;
-    }): Promise<{
+    /**
+     * The stores that the node reaches, and the nodes that have not answered.
+     *
+     * @param {ReadOptions} [options]
+     * @returns {Promise<{ node: string, stores: Record<string, any>[], unanswered: string[] }>}
+     */
+    stores({ signal }?: ReadOptions): Promise<{
         node: string;
         stores: Record<string, any>[];
         unanswered: string[];
     }>;
-    status({ signal }?: {
-        signal?: AbortSignal;
-    }): Promise<Record<string, any>>;
+    status(options?: ReadOptions): Promise<Record<string, any>>;
     #private;
 }
 export type ConnectOptions = {
@@ -46,4 +48,5 @@ export type ConnectOptions = {
     exactFloats?: boolean | undefined;
 };
 import { DocumentStore } from "./document-store.js";
+import type { ReadOptions } from "./document-store.js";
 import { Nodes } from "./nodes.js";

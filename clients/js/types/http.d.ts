@@ -38,19 +38,17 @@ export const REPEATED_CHARACTERS_MAX: number;
  * @property {(import("./present-user.js").Caller | undefined)[]} [callers] The request is sent only as the user of these calls.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
-/** The URL, the token and the limits that all requests of a client share. */
+/** The URL, the token and the limits that all requests to one node share. */
 export class Http {
     /**
      * @param {string | URL} url
-     * @param {{ token?: import("./bearer.js").Token, presentUser?: boolean, timeoutMs?: number, answerBytesMax?: number }} options
-     * @param {Bearer} [bearer] The members of a cluster share one.
+     * @param {{ timeoutMs?: number, answerBytesMax?: number }} options
+     * @param {import("./bearer.js").Bearer} bearer The members of a cluster share one.
      */
-    constructor(url: string | URL, { token, presentUser, timeoutMs, answerBytesMax }: {
-        token?: import("./bearer.js").Token;
-        presentUser?: boolean;
+    constructor(url: string | URL, { timeoutMs, answerBytesMax }: {
         timeoutMs?: number;
         answerBytesMax?: number;
-    }, bearer?: Bearer);
+    }, bearer: import("./bearer.js").Bearer);
     user: import("./present-user.js").PresentUser | undefined;
     answerBytesMax: number;
     hasTls: boolean;
@@ -130,4 +128,3 @@ export type Request = {
 };
 import { DhlrsError } from "./errors.js";
 import { parseTyped } from "./values.js";
-import { Bearer } from "./bearer.js";

@@ -9,11 +9,8 @@ export class Nodes {
     user: import("./present-user.js").PresentUser | undefined;
     /** @type {(text: string) => any} */
     parse: (text: string) => any;
-    answerBytesMax: number;
     /** The node that gets the next request. */
     get present(): Http;
-    /** @param {DhlrsError} error */
-    isOldMember({ kind }: DhlrsError): boolean;
     /** @param {Http} failed */
     leave(failed: Http): void;
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
@@ -28,7 +25,7 @@ export class Nodes {
 }
 export function mayPass({ kind, status }: DhlrsError): boolean;
 import { Http } from "./http.js";
-import { DhlrsError } from "./errors.js";
 import type { Request } from "./http.js";
 import { parseTyped } from "./values.js";
 import type { ConnectOptions } from "./connection.js";
+import { DhlrsError } from "./errors.js";

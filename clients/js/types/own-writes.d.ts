@@ -11,7 +11,7 @@ export class OwnWrites {
  * `userChanges` is the count of the changes of the present user before the call.
  */
 export type OwnWrite = Edit & {
-    written: Promise<import("./store.js").Written>;
+    written: Promise<import("./writes.js").Written>;
     userChanges?: number;
 };
 import type { Edit } from "./edits.js";

@@ -25,12 +25,6 @@ export function scopeOf(path: Path): {
     labels: string[];
     isExact: boolean;
 };
-/**
- * The attributes that a path names: `undefined` for a bag node, else `"one"` or `"several"`.
- *
- * @param {Path} path
- */
-export function attributesNamed(path: Path): "one" | "several" | undefined;
 /** @param {string} text */
 export function segmentOf(text: string): string;
 /**
@@ -44,6 +38,7 @@ export function storeOf(address: string): [string, string];
 export const stepsOf: (path: string) => string[];
 /** @type {(path: string) => string} A text of the same length, in which each special character is syntax. */
 export const syntaxOf: (path: string) => string;
+export function namesAttributes(path: Path): boolean;
 export function isPattern(path: Path): boolean;
 /**
  * A string in command-line syntax, or labels without escapes.

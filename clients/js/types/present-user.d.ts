@@ -25,21 +25,19 @@ export class PresentUser {
     check(): Promise<unknown>;
     onChange(listener: () => void, signal: AbortSignal): void;
     /**
-     * The items of a stream, which is opened again for each new user. No item of one user is yielded to the next.
+     * The events of a stream, which is opened again for each new user. No event of one user is yielded to the next.
      *
-     * @template T
      * @param {{ after?: string, signal?: AbortSignal }} options
-     * @param {(options: { after?: string, signal: AbortSignal }) => AsyncGenerator<T, void>} open
-     * @param {"name" | "kind"} type The field with the type of an item.
-     * @returns {AsyncGenerator<T, void>}
+     * @param {(options: { after?: string, signal: AbortSignal }) => AsyncGenerator<Event, void>} open
+     * @returns {AsyncGenerator<Event, void>}
      */
-    stream<T>({ after, signal }: {
+    stream({ after, signal }: {
         after?: string;
         signal?: AbortSignal;
     }, open: (options: {
         after?: string;
         signal: AbortSignal;
-    }) => AsyncGenerator<T, void>, type: "name" | "kind"): AsyncGenerator<T, void>;
+    }) => AsyncGenerator<Event, void>): AsyncGenerator<Event, void>;
     #private;
 }
 export function userChanged(): DhlrsError;
@@ -47,4 +45,5 @@ export function userChanged(): DhlrsError;
  * The user at the time of a call. `undefined`: unknown.
  */
 export type Caller = Promise<string | undefined>;
+import type { Event } from "./streams.js";
 import { DhlrsError } from "./errors.js";

@@ -14,7 +14,6 @@ export function optionsOf({ where, args, sort, desc, limit, fields, count, after
 };
 export function foundOf(json: any, revision: string, asked: Query & {
     pattern: string;
-    isLive?: boolean;
 }): Found;
 /**
  * @typedef {object} Query

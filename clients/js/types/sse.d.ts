@@ -2,7 +2,7 @@
 /* eslint @typescript-eslint/no-explicit-any: off, no-unused-private-class-members: off */
 /**
  * The events of a body. An event that the end of the body cuts off is dropped. One with over `bytesMax` has an `error` in place
- * of its data, and is the last. An id without data is the event `progress`.
+ * of its data, and is the last. An event with only an id has the data `null`.
  *
  * @param {ReadableStream<Uint8Array>} body
  * @param {{ silenceMsMax: number, bytesMax: number, signal?: AbortSignal }} limits

@@ -46,10 +46,8 @@ const FILES: &[(&str, &str)] = files![
     "tree.js",
     client:
     "backoff.js",
-    "base-store.js",
     "batches.js",
     "bearer.js",
-    "client.js",
     "connection.js",
     "document-store.js",
     "documents.js",
@@ -72,14 +70,13 @@ const FILES: &[(&str, &str)] = files![
     "row-files.js",
     "rows.js",
     "sse.js",
-    "store.js",
     "streams.js",
-    "trees.js",
     "update-turn.js",
     "values.js",
     "view.js",
     "warnings.js",
     "watch.js",
+    "writes.js",
 ];
 
 /// Returns the file at `/` or below `/page/`.

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { Client } from "../../../../clients/js/src/index.js";
+import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode, mockServer } from "../../../../clients/js/test/node.js";
 import { drawnRows, enterPair, eventually, launch, newTab, shows } from "./browser.js";
 
@@ -19,9 +19,9 @@ test("a page of another origin reads nothing and writes nothing", async (t) => {
   const node = await new TestNode().start();
   const page = await browser.newPage();
   t.after(() => page.close().finally(() => node.stop()));
-  const store = new Client(node.url).store("main");
+  const store = connect(node.url).store("main");
   await store.set("secret", "kept");
-  const tree = `${node.url}/stores/main`;
+  const tree = `${node.url}/v2/stores/main`;
   // As text/plain, the form's body is valid JSON: {"a":"="}.
   const html = `<form method="post" enctype="text/plain" action="${tree}/posted"><input name='{"a":"' value='"}'><button>Send</button></form>`;
   await page.goto(await mockServer(t, (_, answer) => answer.writeHead(200, { "Content-Type": "text/html" }).end(html)));
@@ -51,7 +51,7 @@ test("the page asks for a token, keeps it for the tab, and stays within its plac
   writeFileSync(join(node.folder, "tokens"), `${WRITER} write\n${READER} read main/orders\n`, { mode: 0o600 });
   const page = await newTab(browser, (await node.start()).url);
   t.after(() => page.context().close().finally(() => node.stop()));
-  const store = new Client(node.url, { token: WRITER }).store("main");
+  const store = connect(node.url, { token: WRITER }).store("main");
   await store.set("", { orders: { o1: 1 }, prices: { tea: 3 } });
   const enter = async (token) => {
     await page.getByLabel("Token", { exact: true }).fill(token);

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { Client, connect } from "../../../../clients/js/src/index.js";
+import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
 import { drawnRows, eventually, launch, newTab, rowOf, shows } from "./browser.js";
 
@@ -22,7 +22,7 @@ async function setUp(t, ...own) {
   const node = await new TestNode(...own).start();
   const page = await newTab(browser, node.url);
   t.after(() => page.context().close().finally(() => node.stop()));
-  return { node, page, store: new Client(node.url).store("main") };
+  return { node, page, store: connect(node.url).store("main") };
 }
 
 /** An exported bag as `drawnRows` gives it. */
@@ -40,7 +40,7 @@ test("after 1,000 changes and SIGKILL, the page shows what `export` shows", asyn
   await store.set("", { a: { k0: 0 }, b: { k0: 0 }, c: { k0: 0 }, d: { k0: 0 } });
   await page.goto(node.url);
   await rowOf(page, "d.k0").waitFor();
-  await eventually(async () => assert.equal((await new Client(node.url).status()).stores[0].watches, 1));
+  await eventually(async () => assert.equal((await connect(node.url).status()).stores[0].watches, 1));
   for (let turn = 1; turn <= 250; turn++) {
     const stepIn = (bag) => (turn % 10 === 0
       ? { op: "remove", path: [bag, `k${(turn - 1) % 23}`] }
@@ -112,8 +112,7 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
 });
 
 test("the pages of a list follow its order", async (t) => {
-  const { node, page } = await setUp(t);
-  const store = connect(node.url).store("main");
+  const { node, page, store } = await setUp(t);
   await store.set("list", Array.from({ length: 202 }, (_, id) => ({ id })));
   await page.goto(node.url);
   await rowOf(page, "list").locator(".twisty").click();

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal, Timestamp, connect } from "../../../../clients/js/src/index.js";
+import { Decimal, Timestamp, connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
 import { drawnRows, enterPair, eventually, launch, newTab, rowOf, shows } from "./browser.js";
 
@@ -14,7 +14,7 @@ const node = new TestNode("--name", "test/base", "--data", "data", "--store", "m
 let browser, client, store;
 before(async () => {
   [browser] = await Promise.all([launch(), node.start()]);
-  client = new Client(node.url);
+  client = connect(node.url, { exactFloats: true });
   store = client.store("main");
 });
 after(() => browser.close().finally(() => node.stop()));
@@ -138,7 +138,7 @@ test("matches stay current, and a paused list of changes stands still", async (t
 test("concurrent values and the peer show, in a window 400 px wide", async (t) => {
   const peer = new TestNode("--name", "test/hill", "--store", "field=replicated", "--data", "data");
   t.after(() => peer.stop());
-  await new Client((await peer.start()).url).store("field").set("depth", 31);
+  await connect((await peer.start()).url).store("field").set("depth", 31);
   await peer.kill();
   await client.store("field").set("depth", 33);
   await peer.start("--connect", node.wsUrl);
@@ -264,7 +264,7 @@ test("a button restores a record that was removed during an edit", async (t) => 
   const peer = new TestNode("--name", "test/vale", "--store", "field=replicated", "--data", "data");
   t.after(() => peer.stop());
   const field = connect(node.url).store("field");
-  await new Client((await peer.start()).url).store("field").set("hut.beds", 6);
+  await connect((await peer.start()).url).store("field").set("hut.beds", 6);
   await peer.kill();
   await field.set("hut", { roof: "reed", beds: 4 });
   await field.remove("hut");
