@@ -12,15 +12,10 @@ async function takeTurn(lock) {
     writeFileSync(`${name}.stays`, "");
     await sleep(100);
   }
-  // A released client may give up before it learns the outcome.
-  if (name === "released") appendFileSync("attempts", `${count}\n`);
   await shop.set("count", count, { if: lock });
   appendFileSync("turns", `${name} ${count} ${lock.token}\n`);
 }
 
 while (!existsSync("stop")) {
-  await shop.lock("locks.till", takeTurn, { ttlMs: ttlS * 1000 }).catch((error) => {
-    if (name !== "released") throw error;
-    console.error(error.message);
-  });
+  await shop.lock("locks.till", takeTurn, { ttlMs: ttlS * 1000 });
 }
