@@ -91,11 +91,9 @@ def main(stack: ExitStack) -> bool:
         parser.error("`http` needs --earlier")
 
     folder = disk_folder(stack, options.program)
-    # Release a7a8b6a has no `/v2`, and its status does not name the leader as data.
-    api = "/stores" if options.earlier else "/v2/stores"
-    own = start_dhlrs(stack, folder / "own", options.program, is_cluster, api)
+    own = start_dhlrs(stack, folder / "own", options.program, is_cluster)
     if options.earlier:
-        other = start_dhlrs(stack, folder / "other", options.earlier, is_cluster, api)
+        other = start_dhlrs(stack, folder / "other", options.earlier, is_cluster)
         rows = ROWS
     else:
         other = start_etcd(stack, folder / "other")

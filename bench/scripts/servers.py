@@ -38,7 +38,7 @@ class Servers:
 
 
 def start_dhlrs(
-    stack: ExitStack, folder: Path, program: str, is_cluster: bool, api: str
+    stack: ExitStack, folder: Path, program: str, is_cluster: bool
 ) -> Servers:
     """A cluster or a single node. Each client has a connection of its own."""
     ports, peers = distinct_ports(MEMBERS if is_cluster else 1)
@@ -51,7 +51,7 @@ def start_dhlrs(
     ready = [next(iter(node.stdout or []), "") for node in nodes]
     if not all(ready):
         raise ChildProcessError(f"{command} fails")
-    store = f"{api}/{'web' if is_cluster else 'main'}"
+    store = f"/v2/stores/{'web' if is_cluster else 'main'}"
 
     def leads(port: int) -> bool:
         name = ready[ports.index(port)].split()[1]

@@ -76,7 +76,7 @@ def main():
         files = {"orders.rules": RULES, "schemathesis.toml": CONFIG}
         node = start(*OPTIONS, "--publish", f"main/said.**=redis://{nowhere}/shop", files=files)
         start("--name", "van/main", "--connect", node.ws_url, *COMMON_STORES)
-        wait_until(lambda: '"van/main/main"' in get(node, "/stores"), "route to van/main")
+        wait_until(lambda: '"van/main/main"' in get(node, "/v2/stores"), "route to van/main")
         check_description(node)
         member = start("--cluster", "shop", "--size", "1", "--peer", nowhere, "--data", "data")
         wait_until(lambda: json.loads(get(member, "/status"))["stores"][0]["ready"], "cluster")

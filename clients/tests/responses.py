@@ -12,6 +12,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import quote
 
 import httpx
 
@@ -143,20 +144,18 @@ def main() -> None:
         )
         wait_until(lambda: client.get(f"{member.url}/readyz").is_success, "leader")
         for origin, store in [
-            (node.url, "/stores/main"),
-            (node.url, "/stores/field"),
-            (node.url, "/nodes/van/main/stores/main"),
-            (member.url, "/stores/shop"),
+            (node.url, "/v2/stores/main"),
+            (node.url, "/v2/stores/field"),
+            (node.url, "/v2/nodes/van/main/stores/main"),
+            (member.url, "/v2/stores/shop"),
         ]:
-            for prefix in ("", "/v2"):
-                write(call, origin + prefix + store)
-                read(call, origin + prefix + store, "orders")
-            edit_documents(call, f"{origin}/v2{store}")
+            write(call, origin + store)
+            read(call, origin + store, "orders")
+            edit_documents(call, origin + store)
             watch(call, origin, store)
         for store, bag in (("copy", "orders"), ("alarms", "Large")):
             node.run("wait", f"//{store}/{bag}.o1")
-            for prefix in ("", "/v2"):
-                read(call, f"{node.url}{prefix}/stores/{store}", bag)
+            read(call, f"{node.url}/v2/stores/{store}", bag)
         use_special_features(call, node)
         fail(call, node.url)
         monitor(call, node, van, member, signer, start("--require-auth --access keys"))
@@ -218,10 +217,9 @@ def write(call: Caller, store: str) -> None:
     call("PUT", f"{store}/orders?reason=test", ORDERS)
     call("PUT", f"{store}/orders/o1%3Fcolour", "red")
     call("POST", f"{store}/log", {"n": 1}, 201)
-    if "/v2/" in store:
-        for shape in ("list", "keyed"):
-            assert "notes" not in call("POST", f"{store}/{shape}?{shape}", 1, 201)
-            assert call("PUT", f"{store}/{shape}", 0)["replaced"] == [{"path": shape, "nodes": 1}]
+    for shape in ("list", "keyed"):
+        assert "notes" not in call("POST", f"{store}/{shape}?{shape}", 1, 201)
+        assert call("PUT", f"{store}/{shape}", 0)["replaced"] == [{"path": shape, "nodes": 1}]
     call("POST", f"{store}/count?add", 0.5, Idempotency_Key="the-only-key-of-this-test")
     call("PATCH", f"{store}/box", {"n": 1})
     call("DELETE", f"{store}/box?reason=test")
@@ -240,15 +238,14 @@ def expire_and_attach(call: Caller, store: str) -> None:
 
 def read(call: Caller, store: str, bag: str) -> None:
     endings = ["", "?typed", "?ttl", "?children&limit=1", "/**", "/*%3Fcolour", "/*%3F"]
-    endings += ["/o1%3F?typed"]
-    if "/v2/" in store:
-        endings += ["?files", "?items", "/*?count&desc&sort=total&fields=total&limit=1"]
-        endings += ['/*?where=total>$least&args={"least":1}']
-    else:
-        endings += ["?lists", "?children&after=o1"]
+    endings += ["/o1%3F?typed", "?lists", "?files", "?items"]
+    endings += ["/*?count&desc&sort=total&fields=total&limit=1"]
+    endings += ['/*?where=total>$least&args={"least":1}']
     for ending in endings:
         call("GET", f"{store}/{bag}{ending}")
-    call("GET", f"{store}?children")
+    page = call("GET", f"{store}?children&limit=1")
+    if page["after"] is not None:
+        call("GET", f"{store}?children&after={quote(page['after'])}")
 
 
 def edit_documents(call: Caller, store: str) -> None:
@@ -268,11 +265,10 @@ def edit_documents(call: Caller, store: str) -> None:
 
 
 def watch(call: Caller, origin: str, store: str) -> None:
-    bag = f"{origin}/v2{store}/watched"
+    bag = f"{origin}{store}/watched"
     call("PUT", bag, {"first": {"n": 1}})
     for url, first, later in [
-        (f"{origin}{store}/watched", "state", "change"),
-        *((bag + ending, "state", "change") for ending in ("?live", "?typed", "?items", "/*")),
+        *((bag + ending, "state", "change") for ending in ("", "?live", "?typed", "?items", "/*")),
         (f"{bag}?state=false", "begin", "change"),
         (f"{bag}?whole", "state", "state"),
         (f"{bag}/*?count", "state", "state"),
@@ -283,7 +279,7 @@ def watch(call: Caller, origin: str, store: str) -> None:
         assert next(events) == later, url
         call("DELETE", f"{bag}/new")
         assert next(events) == later, url
-    events = call.events(f"{origin}/v2/streams", (f"/v2{store}/absent?typed", "/wrong"))
+    events = call.events(f"{origin}/v2/streams", (f"{store}/absent?typed", "/wrong"))
     assert {next(events) for _ in range(3)} == {"open", "state", "end"}
 
 
@@ -302,10 +298,10 @@ def use_special_features(call: Caller, node: Node) -> None:
     calls.append({"method": "POST", "url": "log", "key": "k", "body": 1})
     call("POST", f"{node.url}/v2/batches/main", calls)
     call("GET", f"{node.url}/v2/stores/alarms/Large/o1?why")
+    expire_and_attach(call, store)
+    call("GET", f"{node.url}/v2/stores/field?history")
     order = {"order": "o9", "total": 20}
     for api in (node.url, f"{node.url}/v2"):
-        expire_and_attach(call, f"{api}/stores/main")
-        call("GET", f"{api}/stores/field?history")
         call("POST", f"{api}/rules/alarms/evaluate", {"Order": [order]})
         call("POST", f"{api}/rules/alarms/evaluate?fact=Order&conclusion=Large", order)
     for path in ("/", "/page/main.js", "/page/style.css", "/app/", "/app/index.html"):
@@ -333,10 +329,11 @@ def monitor(call: Caller, node: Node, *others: Node) -> None:
 
     wait_until(has_late_parts, "failed call, other root key and problem in the status")
     for own in (node, *others):
-        for path in ("/healthz", "/readyz", "/status", "/stores", "/metrics", "/openapi.json"):
+        for path in ("/healthz", "/readyz", "/status", "/metrics", "/openapi.json"):
             call("GET", own.url + path)
             call("GET", f"{own.url}/v2{path}")
-    for path in ("/stores", "/readyz"):
+        call("GET", f"{own.url}/v2/stores")
+    for path in ("/v2/stores", "/readyz"):
         call("GET", node.url + path, Authorization=f"Bearer {SCOPED_TOKEN}")
 
 

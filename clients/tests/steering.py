@@ -34,12 +34,15 @@ GROUPS = {
         ("children", "after"),
         ("history", "siblings", "limit"),
         ("attachment",),
+        ("desc", "limit"),
+        ("count", "fields"),
+        ("token",),
+        ("items",),
+        ("conflicts",),
     ],
     "PUT": [(), ("typed", "reason"), ("attachment", "name")],
     "POST": [(), ("typed", "reason"), ("add", "reason")],
 }
-# Further groups for a GET below /v2.
-V2_READS = [("desc", "limit"), ("count", "fields"), ("token",), ("items",), ("conflicts",)]
 
 
 @schemathesis.hook
@@ -69,8 +72,6 @@ def before_call(_context, case, _arguments):
 def _mend_options(case, dice):
     is_tree = "/stores/" in case.path
     groups = GROUPS.get(case.method, [()])
-    if case.method == "GET" and case.path.startswith("/v2/"):
-        groups = groups + V2_READS
     group = dice.choice(groups) if is_tree else ()
     kept = group or (() if case.method == "GET" else ("reason",))
     case.query = {name: own for name, own in (case.query or {}).items() if name in kept}

@@ -90,7 +90,7 @@ def race(node, peers):
 def read(node, path):
     """The children of a bag as typed JSON, read without either client."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"{node.url}/stores/main/{path}?typed", timeout=COMMAND_S_MAX) as answer:
+    with opener.open(f"{node.url}/v2/stores/main/{path}?typed", timeout=COMMAND_S_MAX) as answer:
         return {label: value for label, value, _ in json.load(answer)["$bag"]}
 
 
