@@ -33,7 +33,8 @@ SAMPLES = {
     "whole": 3.0,
     "infinite": {"$f": "-inf"},
     "list": [{"$dec": "0.10"}, 2**53 + 1],
-    "$dec": "a label",
+    # A key that looks like a tag is stored with one more `$`.
+    "$$dec": "a label",
 }
 
 
