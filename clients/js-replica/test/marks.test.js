@@ -37,6 +37,7 @@ test("browsers stay in sync across Marks, and keep the conflicts of values, file
   await phones[0].tab(olga);
   pages.push(await (await base.phone("otto")).tab());
   await eventually(() => call(olga, "set", "huts.ridge.roof", "slate"));
+  await base.field.dismissRecords("huts.lake");
   await nextMark(base);
   await base.meets(...pages);
   assert.deepEqual(await base.field.conflicts("huts.ridge.roof"), []);
