@@ -1,5 +1,6 @@
 //! A retried write gets the answer that a released version has stored. `tests/released/record.sh` has the writes.
 
+use std::fs;
 use std::sync::Arc;
 
 use dhlrs_bag::{Edit, MsgId};
@@ -21,19 +22,19 @@ const SITE: &str = concat!(
 );
 
 /// The clerk's sessions: with the store `main`, with the store `field`, and that of its forward to `main`.
-const MAIN_SESSION: u128 = 0x19a1_5818_d972_873c_0e59_ca94_402e_81ea;
-const FIELD_SESSION: u128 = 0x0cbb_3185_822b_441a_c5c8_848d_d4b3_35bf;
-const FORWARD_SESSION: u128 = 0xea16_8d41_56fb_da2a_0781_6923_a740_59b4;
-const MAIN_INCARNATION: Incarnation = Incarnation(0x3c34_ef81_4f06_853e);
-const FIELD_INCARNATION: Incarnation = Incarnation(0x6a15_e2e0_6149_5b02);
+const MAIN_SESSION: u128 = 0x1956_2242_e61e_eee2_d9fa_8c02_0ce0_9d49;
+const FIELD_SESSION: u128 = 0x6fed_6fd1_1342_8d0e_6e7f_2a01_90f1_796c;
+const FORWARD_SESSION: u128 = 0xf0d7_e803_8700_cd3f_fdea_ca80_884d_ecb6;
+const MAIN_INCARNATION: Incarnation = Incarnation(0x7652_8523_cb00_30f9);
+const FIELD_INCARNATION: Incarnation = Incarnation(0x1aaf_2820_c4ab_5351);
 /// The label that the write with the key `order` has generated.
-const ORDER_LABEL: &str = "01a2e2a8-ff02-70cc-b3ca-92f544082756";
+const ORDER_LABEL: &str = "01a2e2c8-c7fc-711f-b0c5-c43f15684857";
 const ADD_TO_TEXT: &str =
     "cannot add to name: the value has the type text, and an add needs an int or a decimal";
 
 /// A few minutes after the recording.
 const NOW: Time = Time {
-    wall_ms: 1_799_099_400_000,
+    wall_ms: 1_799_101_400_000,
     monotonic_ms: 1_000,
 };
 
@@ -43,6 +44,7 @@ type WriteAnswer = Result<WriteOutcome, Refusal>;
 struct Opened {
     store: Store,
     next_request: u64,
+    warnings: Vec<String>,
 }
 
 impl Opened {
@@ -61,7 +63,7 @@ impl Opened {
         if name == "field" {
             config.authority = Some(Authority::Replicated);
             config.replication = Some(Replication::new(Keys {
-                signer: Arc::new(Ed25519Signer::new(SecretKey::from_bytes([1; 32]))),
+                signer: Arc::new(Ed25519Signer::new(shop_key())),
                 verifier: Arc::new(Ed25519Verifier),
             }));
         }
@@ -69,6 +71,7 @@ impl Opened {
         let mut opened = Self {
             store: Store::new(config, resolvers).unwrap(),
             next_request: 0,
+            warnings: Vec::new(),
         };
         let mut records = Vec::new();
         let data = DataDir::beside(OsVfs::read_only(), directory).unwrap();
@@ -86,7 +89,7 @@ impl Opened {
         read.unwrap();
         let chunk = Recovered::Records(records);
         opened.step(Input::Recovered { chunk, last: true });
-        assert!(opened.store.is_open());
+        assert!(opened.store.is_open(), "{:?}", opened.warnings);
         opened
     }
 
@@ -101,6 +104,7 @@ impl Opened {
                     answer = self.step(Input::Durable { ticket }).or(answer);
                 }
                 Output::Answer { result, .. } => answer = Some(result.map(outcome)),
+                Output::Warning(warning) => self.warnings.push(warning),
                 _ => {}
             }
         }
@@ -155,6 +159,13 @@ impl Opened {
         extras.extend(series.map(Extra::Series));
         self.send(Caller::own("shop/main".parse().unwrap()), msg_id, extras)
     }
+}
+
+/// A replica opens only with the key that has written its events.
+fn shop_key() -> SecretKey {
+    let hex = fs::read_to_string(format!("{SHOP}/identity")).unwrap();
+    let byte = |at: usize| u8::from_str_radix(&hex[2 * at..][..2], 16).unwrap();
+    SecretKey::from_bytes(std::array::from_fn(byte))
 }
 
 fn outcome(reply: AnyReply) -> WriteOutcome {
@@ -260,8 +271,8 @@ fn a_retry_gets_its_refusal_with_the_kind_the_cause_and_the_edit() {
             8,
             PreconditionFailed,
             None,
-            None,
-            "name: the precondition does not hold: the node already exists",
+            Some(0),
+            "edit 0: name: the precondition does not hold: the node already exists",
         ),
     ];
     for mut main in Opened::twice("main") {

@@ -55,4 +55,4 @@ send POST 'stores/field/peak?add' 1
 "$dhlrs" checkpoint //main
 "$dhlrs" checkpoint //field
 mkdir "$folder"
-cp -r shop/FORMAT shop/stores "$folder"
+cp -r shop/FORMAT shop/identity shop/stores "$folder"
