@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use dhlrs::bag::{Edit, MsgId};
 use dhlrs::wire::{
-    Incarnation, Intent, Message, Reply, Request, RequestMessage, Revision, Written,
+    Incarnation, Intent, Message, Reply, Request, RequestMessage, Revision, WriteOutcome,
 };
 use dhlrs::{Identity, Node, StoreHandle, StoreOptions};
 use dhlrs_clock::Stamp;
@@ -136,7 +136,7 @@ pub(crate) fn message_bytes(value: &str) -> (usize, usize) {
         timeout_ms: 5_000,
         request: Request::Write(Box::new(intent)),
     }));
-    let written = Written {
+    let written = WriteOutcome {
         revision: Revision {
             incarnation: Incarnation(u64::MAX),
             number: 10_000,

@@ -3,9 +3,7 @@
 use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{
-    Caller, Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Mirroring, RequestId, Store,
-};
+use dhlrs_store::{Caller, Config, ErrandId, Input, Mirroring, Output, RequestId, Store};
 use dhlrs_wire::{EDITS_MAX, Intent, Request};
 
 use crate::Wrong;
@@ -92,7 +90,7 @@ impl Pair {
     }
 
     /// Passes questions and answers on until the original holds a question.
-    fn exchange(&mut self, input: ExtendedInput, is_for_mirror: bool) -> Result<(), Wrong> {
+    fn exchange(&mut self, input: Input, is_for_mirror: bool) -> Result<(), Wrong> {
         let mut next = Some((input, is_for_mirror));
         while let Some((input, is_for_mirror)) = next.take() {
             let mut outputs = Vec::new();
@@ -101,10 +99,10 @@ impl Pair {
             } else {
                 &mut self.original
             };
-            store.handle_extended(Time::default(), input, &mut outputs);
+            store.handle(Time::default(), input, &mut outputs);
             for output in outputs {
                 match output {
-                    ExtendedOutput::Errand {
+                    Output::Errand {
                         errand,
                         request,
                         timeout_ms,
@@ -114,7 +112,7 @@ impl Pair {
                         (self.asked, self.requests) = (Some(errand), self.requests + 1);
                         let (id, caller) = (RequestId(self.requests), self.caller.clone());
                         next = Some((
-                            ExtendedInput::Request {
+                            Input::Request {
                                 id,
                                 caller,
                                 timeout_ms,
@@ -123,10 +121,10 @@ impl Pair {
                             false,
                         ));
                     }
-                    ExtendedOutput::Reply { reply, .. } => {
+                    Output::Reply { reply, .. } => {
                         self.bytes += dhlrs_codec::encode(&reply, usize::MAX)?.len();
                         let errand = self.asked.take().ok_or("an answer without a question")?;
-                        next = Some((ExtendedInput::ErrandReply { errand, reply }, true));
+                        next = Some((Input::ErrandReply { errand, reply }, true));
                     }
                     _ => {}
                 }

@@ -17,8 +17,8 @@ use dhlrs::websocket::{Pem, WebSocketTransport};
 use dhlrs::{Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreHandle};
 use dhlrs_link::EndingKind;
 use dhlrs_path::{Address, NodeName};
+use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
-use dhlrs_wire::{ProblemKind, RefusalKind};
 
 use crate::command::{ClientArgs, URL_VARIABLE, named_url};
 use crate::error::refusal::is_broker;
@@ -64,7 +64,6 @@ impl Client {
         let mut builder = Node::builder(name()?)
             .client(true)
             .relay(false)
-            .require_encryption(args.require_encryption)
             .identity(identity(args, json)?);
         let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {
@@ -104,7 +103,7 @@ impl Client {
             reached => reached,
         };
         let via = via.map_err(not_reached)?;
-        warn_of_clear_links(&node, json).await;
+
         Ok(Self {
             node,
             via,
@@ -206,20 +205,6 @@ fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
     }
     let key = identity_file::of_user(args.identity.as_deref(), json)?;
     Ok(Identity::from_seed(key.to_bytes()))
-}
-
-async fn warn_of_clear_links(node: &Node, json: bool) {
-    let Ok(report) = NodeHandle::from(node).report_of(None, true).await else {
-        return;
-    };
-    for problem in report
-        .problems
-        .listed()
-        .iter()
-        .filter(|problem| problem.kind == ProblemKind::LinkInClear)
-    {
-        remark(problem.kind.name(), &problem.message, &problem.remedy, json);
-    }
 }
 
 /// Whether the URL is a loopback listener, reachable only from this machine.

@@ -253,7 +253,7 @@ pub enum Command {
     /// Prints the version of this program; `dhlrs status` prints the node's version
     #[command(after_help = examples::VERSION)]
     Version {
-        /// Also prints the protocol level and, if known, the Git commit of this build
+        /// Also prints the protocol version and, if known, the Git commit of this build
         #[arg(long, short)]
         verbose: bool,
     },

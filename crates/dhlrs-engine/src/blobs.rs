@@ -26,7 +26,7 @@ pub const ARRIVALS_MAX: usize = 8;
 pub const BLOB_JOBS_MAX: usize = REQUESTS_MAX + ARRIVALS_MAX * 8;
 /// Timeout in ms for a process to report whether it has a blob.
 const FIND_TIMEOUT_MS: u64 = 4_000;
-/// Timeout in ms for an outline or a piece. A released version may queue the reply behind other replies on a slow link.
+/// Timeout in ms for an outline or a piece. The reply may wait behind other replies on a slow link.
 const PIECE_TIMEOUT_MS: u64 = 120_000;
 
 /// Identifies a blob of one store.
@@ -190,11 +190,7 @@ impl Blobs {
             .requests
             .pending()
             .blob_queries()
-            .filter(|(_, query, peer)| {
-                matches!(query.kind, QueryKind::Piece(_))
-                    && is_idle(query)
-                    && router.peers.suits_thin_lines(peer)
-            });
+            .filter(|(_, query, _)| matches!(query.kind, QueryKind::Piece(_)) && is_idle(query));
         let unwanted: Vec<_> = unwanted.map(|(id, query, _)| (id, query.clone())).collect();
         for (id, query) in unwanted {
             router.cancel(id);

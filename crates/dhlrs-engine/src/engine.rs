@@ -37,7 +37,7 @@ use crate::stores::budget::{MemoryLimit, MemoryReport};
 
 /// One whole process as a state machine without IO.
 ///
-/// [`handle`](Self::handle) takes an input at the time `now` and appends the resulting outputs. The same inputs produce
+/// [`step`](Self::step) takes an input at the time `now` and appends the resulting outputs. The same inputs produce
 /// the same outputs, so a whole cluster can run in one thread.
 pub struct Engine {
     config: Config,
@@ -292,12 +292,6 @@ impl Engine {
     #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         self.peers.require_admission(link);
-    }
-
-    /// Refuses the peer of a connection unless it encrypts the link. Call it before the first frame.
-    #[doc(hidden)]
-    pub fn require_seal(&mut self, link: LinkId) {
-        self.peers.require_seal(link);
     }
 
     /// Refuses the peer of a connection unless the access file lists the peer's key. Call it before the first frame.

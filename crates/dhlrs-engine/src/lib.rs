@@ -8,7 +8,7 @@
 //!
 //! use dhlrs_bag::Edit;
 //! use dhlrs_clock::Time;
-//! use dhlrs_engine::{CallId, Config, Engine, Input, Local, Output, Write};
+//! use dhlrs_engine::{CallId, Config, Engine, Input, Output, Turn, Write};
 //! use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
 //! use dhlrs_resolver::{Limits, Registry, Resolvers};
 //!
@@ -28,11 +28,12 @@
 //!     incarnation: None,
 //!     reason: None,
 //!     emitted: Vec::new(),
+//!     extras: Vec::new(),
 //! };
 //! let target = "base/main/orders".parse()?;
-//! let input = Input::Local(Local::Write { call: CallId(1), target, write, timeout_ms: 1_000 });
+//! let input = Input::Write { call: CallId(1), target, write, cause: Vec::new(), timeout_ms: 1_000, principal: None };
 //! let mut outputs = Vec::new();
-//! engine.handle(Time::default(), input, &mut outputs);
+//! engine.step(Time::default(), input, Turn::Ends, &mut outputs);
 //! assert!(outputs.iter().any(|output| matches!(output, Output::Answer { result: Ok(_), .. })));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -43,12 +44,11 @@ mod access;
 mod blobs;
 mod client;
 mod cluster;
-mod compat;
+
 mod config;
 mod engine;
 mod peers;
-#[doc(hidden)]
-pub mod port;
+mod port;
 mod replication;
 mod requests;
 mod stores;
@@ -56,11 +56,9 @@ mod stores;
 pub use blobs::{ARRIVALS_MAX, BLOB_JOBS_MAX};
 pub use client::outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
 pub use client::remote_reads::REMOTE_RESOLVER;
-pub use compat::extended::{ExtendedInput, ExtendedOutput};
-pub use compat::plain::{Input, Local, Output};
 pub use config::Config;
 pub use engine::Engine;
-pub use port::{CallId, ToTopic, Write};
+pub use port::{CallId, Input, Output, ToTopic, Turn, Write};
 pub use replication::topic_sync::checkpoints::checkpoint_records;
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use requests::pending::PENDING_OF_PEER_MAX;

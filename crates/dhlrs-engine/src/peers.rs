@@ -16,9 +16,7 @@ use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkOutput, Links, Medium, Party, Peer};
 use dhlrs_path::NodeName;
-use dhlrs_wire::{
-    Envelope, LEVEL, LineReport, Message, Opaque, RELAY_LEVEL, Route, SliceMessage, THIN_LEVEL,
-};
+use dhlrs_wire::{LineReport, Message, Route, Undecodable, WireError};
 
 use crate::access::Trust;
 use crate::config::Config;
@@ -112,7 +110,7 @@ impl Peers {
             alias: None,
             relays: true,
             gate: Gate::new(signer.public_key(), config.link.admission.clone()),
-            links: Links::new(config.link.clone(), signer, verifier, entropy).with_level(LEVEL),
+            links: Links::new(config.link.clone(), signer, verifier, entropy),
             events: VecDeque::new(),
             routes: Routes::default(),
             rounds: Rounds::default(),
@@ -171,15 +169,9 @@ impl Peers {
         self.links.medium(peer) == Some(Medium::Slow)
     }
 
-    /// Whether the neighbour's protocol level is at least [`THIN_LEVEL`].
-    pub(crate) fn suits_thin_lines(&self, peer: &Peer) -> bool {
-        self.links.level(peer) >= Some(THIN_LEVEL)
-    }
-
-    /// Whether to assume that an overdue answer from this neighbour will still arrive. An older release may drop
-    /// answers, but over radio a retry is the greater risk.
+    /// Whether an overdue answer from this neighbour will still arrive: a process answers each request while the link is up.
     pub(crate) fn will_answer(&self, peer: &Peer) -> bool {
-        self.links.link(peer).is_some() && (self.suits_thin_lines(peer) || self.is_slow(peer))
+        self.links.link(peer).is_some()
     }
 
     pub(crate) fn line(&self, peer: &Peer) -> LineReport {
@@ -200,24 +192,12 @@ impl Peers {
         self.links.require_admission(link);
     }
 
-    pub(crate) fn require_seal(&mut self, link: LinkId) {
-        self.links.require_seal(link);
-    }
-
     pub(crate) const fn limit_links(&mut self, links: usize) {
         self.links.limit_sessions(links);
     }
 
     pub(crate) fn require_listing(&mut self, link: LinkId) {
         self.links.require_listing(link);
-    }
-
-    /// Whether a neighbour can decode or relay messages of this protocol level.
-    pub(crate) fn accepts(&self, peer: &Peer, level: u16) -> bool {
-        // Without a session the peer's protocol level is unknown. The message is then dropped, and its request is
-        // refused when the loss of the session is noticed.
-        let theirs = self.links.level(peer);
-        theirs.is_none_or(|theirs| theirs >= level.min(RELAY_LEVEL))
     }
 
     /// Calls the links. The resulting frames are output immediately, so that no reaction to a link event overtakes
@@ -326,7 +306,7 @@ impl Peers {
         neighbour.is_some_and(|neighbour| !std::mem::replace(&mut neighbour.has_announced, true))
     }
 
-    /// Handles a message from a link. Returns `None` if the message is invalid, or is a slice that completes no
+    /// Handles a message from a link. Returns `None` if its header is invalid, or if it is a slice that completes no
     /// message.
     pub(crate) fn receive(
         &mut self,
@@ -334,33 +314,31 @@ impl Peers {
         peer: &Arc<Peer>,
         bytes: &[u8],
         out: &mut Vec<Output>,
-    ) -> Option<Envelope> {
-        let Some(slice) = SliceMessage::decode(bytes).filter(|_| self.suits_thin_lines(peer))
-        else {
-            return self.decode(now, peer, bytes, out);
+    ) -> Option<Result<Message, (Undecodable, WireError)>> {
+        let slice = match self.decode(now, peer, bytes, out)? {
+            Ok(Message::Slice(slice)) => slice,
+            other => return Some(other),
         };
         let whole = self.slicing.receive(now.monotonic_ms, peer, slice);
         self.send_slices(now, peer, out);
         self.decode(now, peer, &whole?, out)
     }
 
-    /// Decodes a message, or its header. `None`: the message is invalid, and the connection was ended.
+    /// Decodes a message, or its header. `None`: the header is invalid, and the connection was ended.
     fn decode(
         &mut self,
         now: Time,
         peer: &Peer,
         bytes: &[u8],
         out: &mut Vec<Output>,
-    ) -> Option<Envelope> {
+    ) -> Option<Result<Message, (Undecodable, WireError)>> {
         let error = match Message::decode(bytes) {
-            Ok(message) => return Some(message.into()),
+            Ok(message) => return Some(Ok(message)),
             Err(error) => error,
         };
-        // Only a neighbour that can relay undecoded messages may send a message from a newer build.
-        if self.accepts(peer, RELAY_LEVEL)
-            && let Some(opaque) = Opaque::decode(bytes)
-        {
-            return Some(opaque.into());
+        if let Some(header) = Undecodable::of(bytes) {
+            self.count_refused();
+            return Some(Err((header, error)));
         }
         self.refuse_message(now, peer, &error.to_string(), out);
         None
@@ -402,7 +380,7 @@ fn is_refused_greeting(ending: &Ending) -> bool {
     use EndingKind::{Busy, Denied, Missing, Myself, Version, WrongKey};
     let refused = matches!(
         ending.kind,
-        Busy | Denied | Missing | Myself | Version { .. } | WrongKey
+        Busy | Denied | Missing | Myself | Version | WrongKey
     );
     refused && ending.by == Party::Us
 }

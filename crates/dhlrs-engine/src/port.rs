@@ -1,5 +1,4 @@
-//! The engine's interface: inputs report events to it, outputs are its instructions to the driver. `compat` has the
-//! released forms, which describe each field.
+//! The engine's interface: inputs report events to it, outputs are its instructions to the driver.
 
 pub(crate) mod member;
 
@@ -10,11 +9,11 @@ use dhlrs_bag::{Content, GuardedEdit, MsgId, Snapshot, SubscriberId};
 use dhlrs_blob::BlobHash;
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{ChannelProperties, Ending, LinkId, LinkInput, Medium, Peer, Side};
+use dhlrs_link::{Ending, LinkId, LinkInput, Peer};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
-pub use dhlrs_store::port::Turn;
+pub use dhlrs_store::Turn;
 use dhlrs_store::{AttributionBatch, ErrandId, Image, Recovered, Work, Worked};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
@@ -36,13 +35,6 @@ pub struct CallId(pub u64);
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
-    /// A channel is open. The engine offers to encrypt its connection.
-    Opened {
-        link: LinkId,
-        capability: ChannelProperties,
-        side: Side,
-        medium: Medium,
-    },
     /// An event on a connection.
     Link(LinkInput),
     /// A channel has transferred part of a frame.
@@ -52,6 +44,7 @@ pub enum Input {
         call: CallId,
         node: NodeName,
         store: Option<StoreName>,
+        /// Writes and watches have inputs of their own.
         request: AnyRequest,
         timeout_ms: u64,
         /// Whether the caller specified no timeout. If so, a long read of a local store may exceed the default timeout.
@@ -62,8 +55,9 @@ pub enum Input {
         call: CallId,
         target: StoreAddress,
         write: Write,
-        extras: Vec<Extra>,
+        /// The subscribers that led to this write, oldest first, at most [`CAUSE_MAX`](dhlrs_wire::CAUSE_MAX).
         cause: Vec<SubscriberId>,
+        /// How long the caller waits, in ms. The write may still be applied after the timeout.
         timeout_ms: u64,
         /// The principal that the history of a local store records. `None`: this process writes for itself.
         principal: Option<Arc<Principal>>,
@@ -124,6 +118,7 @@ pub enum Input {
     /// The result of an [`Output::Blob`].
     Blob {
         job: u64,
+        /// `None`: the disk lacks the blob or the requested piece.
         result: Result<Option<BlobReply>, Refusal>,
     },
     /// The result of an [`Output::PruneBlobs`].
@@ -164,6 +159,8 @@ pub struct Write {
     pub reason: Option<String>,
     /// Non-tree events. They follow the edits. Only replicated stores accept them.
     pub emitted: Vec<OtherEvent>,
+    /// Further preconditions and options.
+    pub extras: Vec<Extra>,
 }
 
 impl Write {
@@ -175,6 +172,7 @@ impl Write {
             incarnation: None,
             reason,
             emitted: Vec::new(),
+            extras: Vec::new(),
         }
     }
 
@@ -186,6 +184,7 @@ impl Write {
             incarnation,
             reason,
             emitted,
+            extras,
         } = self;
         Intent {
             msg_id: MsgId {
@@ -199,6 +198,7 @@ impl Write {
             stamp,
             cause,
             emitted,
+            extras,
         }
     }
 }
@@ -218,6 +218,8 @@ pub enum Output {
     /// A connection has ended.
     LinkDown {
         link: LinkId,
+
+        /// `None`: the peer had not proven its identity yet.
         peer: Option<Arc<Peer>>,
         ending: Ending,
     },
@@ -243,6 +245,7 @@ pub enum Output {
     Blob {
         store: StoreName,
         job: u64,
+        /// Ignore its flag `fetch`: the engine itself asks other processes.
         request: BlobRequest,
     },
     /// Readers of a store see this tree from now on.
@@ -265,6 +268,7 @@ pub enum Output {
         store: StoreName,
         errand: ErrandId,
         function: String,
+        /// The idempotency key. A retry has the same key.
         key: String,
         arguments: Fields,
     },

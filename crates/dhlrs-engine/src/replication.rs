@@ -18,10 +18,10 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_store::port::Input as StoreInput;
-use dhlrs_store::{Gossip, Neighbour, Store};
+use dhlrs_store::Input as StoreInput;
+use dhlrs_store::{Gossip, Neighbour};
 use dhlrs_wire::access::{Right, writable_paths};
-use dhlrs_wire::{Message, PRINCIPALS_LEVEL, Problem};
+use dhlrs_wire::{Message, Problem};
 
 use crate::peers::Peers;
 use crate::port::{Output, ToTopic};
@@ -34,8 +34,6 @@ use crate::stores::Stores;
 
 /// Maximum number of unknown store ids per neighbour that are diagnosed.
 const UNKNOWN_IDS_MAX: usize = 256;
-/// The first protocol level whose replicas merge shares.
-const SHARES_LEVEL: u16 = 4;
 /// Maximum size in bytes of a replica's message on a slow link.
 const SLOW_MESSAGE_BYTES_MAX: usize = 2 << 10;
 /// Maximum size in bytes of a replica's event batches in flight on a slow link. With their headers, the batches fit one
@@ -65,7 +63,7 @@ pub(crate) struct Replication {
 #[derive(Debug)]
 struct GossipLink {
     peer: Arc<Peer>,
-    level: u16,
+
     incarnation: [u8; 16],
     /// The stores for which the neighbour is on another branch of the control log.
     forked_stores: BTreeSet<StoreName>,
@@ -79,8 +77,6 @@ struct GossipLink {
     shared_stores: BTreeSet<StoreName>,
     /// The stores that the neighbour replicates without permission.
     denied_stores: BTreeSet<StoreName>,
-    /// Whether a warning was logged that the neighbour cannot merge shares.
-    is_reported_outdated: bool,
 }
 
 impl Replication {
@@ -126,15 +122,13 @@ impl Replication {
         let id = self.next_link_id();
         let link = GossipLink {
             peer: peer.clone(),
-            level: router.peers.links().level(peer).unwrap_or(1),
             incarnation,
             forked_stores: BTreeSet::new(),
             unknown_ids: BTreeSet::new(),
             other_roots: BTreeMap::new(),
-            is_packed: router.peers.is_slow(peer) && router.peers.suits_thin_lines(peer),
+            is_packed: router.peers.is_slow(peer),
             shared_stores: BTreeSet::new(),
             denied_stores: BTreeSet::new(),
-            is_reported_outdated: false,
         };
         self.links.insert(id, link);
         self.link_ids.insert(peer.name.clone(), id);
@@ -196,20 +190,6 @@ impl Replication {
             }
             // The replica refuses an invalid pack like any invalid message.
             None => router.store_input(&store, received(bytes)),
-        }
-        if router.stores.get(&store).is_some_and(Store::has_shares)
-            && router
-                .peers
-                .links()
-                .level(peer)
-                .is_some_and(|level| level < SHARES_LEVEL)
-            && !std::mem::replace(&mut link.is_reported_outdated, true)
-        {
-            router.warn(format!(
-                "store {store}: {} runs an earlier version, which shows counters and values under a policy as bags \
-                 with one entry per writer. It still relays them, and will merge them once it is upgraded",
-                peer.name
-            ));
         }
         let has_forked = router
             .stores
@@ -306,9 +286,7 @@ impl Replication {
     ) -> impl Iterator<Item = (FeedLinkId, &Arc<Peer>)> {
         let links = self.links.iter();
         links
-            .filter(|(_, link)| {
-                link.level >= PRINCIPALS_LEVEL && link.shared_stores.contains(store)
-            })
+            .filter(|(_, link)| link.shared_stores.contains(store))
             .map(|(id, link)| (*id, &link.peer))
     }
 

@@ -22,7 +22,7 @@ use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyRequest, BlobRequest, Delivery, Envelope, HOPS_MAX, RequestFacts};
+use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, HOPS_MAX, Message};
 
 use crate::cluster::Cluster;
 use crate::peers::Peers;
@@ -87,41 +87,8 @@ struct NewRequest {
     is_of_admin: bool,
     /// Number of processes that the request may still pass through.
     hops: u8,
-    body: Body,
+    body: AnyRequest,
     timeout_ms: u64,
-}
-
-#[derive(Debug)]
-pub(crate) enum Body {
-    Known(AnyRequest),
-    /// An undecoded request from a newer build.
-    Unknown(Vec<u8>),
-}
-
-impl Body {
-    pub(crate) fn decode(bytes: Vec<u8>) -> Self {
-        AnyRequest::decode(&bytes).map_or(Self::Unknown(bytes), Self::Known)
-    }
-
-    const fn known(&self) -> Option<&AnyRequest> {
-        match self {
-            Self::Known(request) => Some(request),
-            Self::Unknown(_) => None,
-        }
-    }
-
-    /// Whether the request transfers a part of an attachment. The caller's timeout then limits only the time without
-    /// progress.
-    fn is_transfer(&self) -> bool {
-        matches!(self, Self::Known(AnyRequest::Blob(request)) if !matches!(**request, BlobRequest::Find(_)))
-    }
-
-    fn facts(&self) -> RequestFacts<'_> {
-        match self {
-            Self::Known(request) => request.facts(),
-            Self::Unknown(_) => RequestFacts::UNKNOWN,
-        }
-    }
 }
 
 impl Requests {
@@ -200,7 +167,7 @@ impl Router<'_> {
             is_of_neighbour: false,
             is_of_admin: false,
             hops: HOPS_MAX,
-            body: Body::Known(request),
+            body: request,
             timeout_ms,
         }
     }
@@ -227,17 +194,12 @@ impl Router<'_> {
         self.cluster.any_name().is_some() && self.peers.is_member_key(&peer.key)
     }
 
-    /// Whether a neighbour's version sends and reads [`DelegatedWrites`](dhlrs_wire::DelegatedWrites).
-    fn passes_principals(&self, peer: &Peer) -> bool {
-        self.peers.links().level(peer) >= Some(dhlrs_wire::PRINCIPALS_LEVEL)
-    }
-
     /// Whether this process handles the requests for this name.
     pub(crate) fn answers_to(&self, name: &NodeName) -> bool {
         name == self.node() || self.cluster.has_name(name)
     }
 
-    pub(crate) fn store_input(&mut self, store: &StoreName, input: dhlrs_store::port::Input) {
+    pub(crate) fn store_input(&mut self, store: &StoreName, input: dhlrs_store::Input) {
         self.stores.input(self.now, store, input);
     }
 
@@ -253,8 +215,8 @@ impl Router<'_> {
         self.peers.flush(self.now, peer, left_ms, self.out);
     }
 
-    fn send(&mut self, peer: &Arc<Peer>, message: impl Into<Envelope>) {
-        match self.peers.send(self.now, peer, message.into(), self.out) {
+    fn send(&mut self, peer: &Arc<Peer>, message: Message) {
+        match self.peers.send(self.now, peer, message, self.out) {
             Ok(()) => {}
             Err(Unsent::Request { id, refusal }) => self.complete(id, Err(refusal)),
             Err(Unsent::Stream { id }) => self.cancel_from(peer, id),

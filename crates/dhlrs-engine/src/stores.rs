@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
-use dhlrs_store::port::{Input, Output, Turn};
+use dhlrs_store::{Input, Output, Turn};
 use dhlrs_store::{MemoryPressure, Recovered, Role, Store, StrongOutput};
 use dhlrs_wire::Problem;
 

@@ -33,16 +33,6 @@ pub struct FoundConflict {
 }
 
 impl FoundConflict {
-    /// Returns the arguments that make the view `conflicts` list all kinds of conflict.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn arguments() -> Attributes {
-        [views::REMOVED_ARGUMENT, views::RECORDS_ARGUMENT]
-            .into_iter()
-            .flat_map(|name| marks::attribute(name, true))
-            .collect()
-    }
-
     pub(crate) fn new((path, conflict): (Path<'static>, NodeConflict)) -> Self {
         Self {
             path,

@@ -17,7 +17,7 @@ mod dots;
 mod duration;
 mod error;
 mod listing;
-mod message_counts;
+
 mod names;
 mod outcome;
 #[doc(hidden)]
@@ -32,8 +32,6 @@ mod transaction;
 pub use conflicts::FoundConflict;
 pub use error::error_json;
 pub use listing::Listing;
-#[doc(hidden)]
-pub use message_counts::MessageCounts;
 pub use names::Names;
 pub use replicas::{
     OtherRoots, draft_json, event_json, feeds_value, hex, standing_value, time_text,
@@ -59,4 +57,4 @@ pub use replicas::{attributed_event_json, moment, moment_or_age};
 #[doc(hidden)]
 pub use roster::roster_value;
 #[doc(hidden)]
-pub use status::{backlog_value, report_value};
+pub use status::{backlog_value, last_message_age};

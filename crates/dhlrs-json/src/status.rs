@@ -1,68 +1,49 @@
 //! The status of a node and of its stores.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    BacklogReport, IndexReport, NodeReport, PartPhase, Status, StoreStatus, TopicStatus,
+    BacklogReport, IndexReport, MessageCounts, PartPhase, Status, StoreStatus, TopicStatus,
 };
 use serde_json::{Value as Json, json};
 
-use crate::message_counts::MessageCounts;
-
-/// [`status_value`] with the phase of each part, and the problems.
-#[doc(hidden)]
+/// Returns the status of a node.
 #[must_use]
-pub fn report_value(report: &NodeReport) -> Json {
-    let (topics, topic_phases): (Vec<_>, Vec<_>) = report.topics.iter().cloned().unzip();
-    let mut document = status_value(&report.status, &topics);
-    add_phases(&mut document["topics"], &topic_phases);
-    add_phases(&mut document["peers"], &report.peers);
-    for (row, (status, store)) in rows(&mut document["stores"]).zip(report.stores()) {
-        row["phase"] = json!(store.phase);
-        row["ready"] = store.is_ready().into();
-        add_phases(&mut row["forwards"], &store.forwards);
-        if let Some(backlogs) = report.backlogs.get(&status.name) {
-            row["backlogs"] = backlogs.iter().map(backlog_value).collect();
-        }
-        let indexes = report
-            .indexes
-            .iter()
-            .filter(|index| index.store == status.name);
-        let indexes = Vec::from_iter(indexes.map(index_value));
-        if !indexes.is_empty() {
-            row["indexes"] = indexes.into();
-        }
-        if status.authority == "strong" {
-            row["cluster"] = match &store.cluster {
-                Some(cluster) => json!(cluster),
-                None => json!({ "leader": null, "running": null, "size": null }),
-            };
-            row["cluster"]["members"] = members(report, &status.name).collect();
-        }
-    }
-    for (row, line) in rows(&mut document["peers"]).zip(&report.lines) {
-        row["sent_bytes"] = line.sent_bytes.into();
-        row["received_bytes"] = line.received_bytes.into();
-        row["waiting_bytes"] = line.waiting_bytes.into();
-    }
-    document["level"] = json!(report.level);
-    document["commit"] = json!(report.commit);
-    document["limits"] = json!({ "links": report.links_max, "streams": report.streams_max });
-    if !report.trusted.is_empty() {
-        let rows = report.trusted.iter().map(|principal| {
+pub fn status_value(status: &Status) -> Json {
+    let stores = Vec::from_iter(status.stores.iter().map(|own| detailed_store(status, own)));
+    let peers = Vec::from_iter(status.peers.iter().map(|peer| {
+        let traffic = &peer.traffic;
+        json!({
+            "node": peer.node.to_string(), "key": peer.key.to_string(), "state": peer.state,
+            "in_flight": peer.in_flight, "phase": peer.phase, "sent_bytes": traffic.sent_bytes,
+            "received_bytes": traffic.received_bytes, "waiting_bytes": traffic.waiting_bytes,
+        })
+    }));
+    let topics = Vec::from_iter(status.topics.iter().map(topic));
+    let mut document = json!({
+        "node": status.node.to_string(), "key": status.key.to_string(), "version": status.version,
+        "transports": status.transports, "listen": status.listen, "refused_frames": status.refused_frames,
+        "stores": stores, "topics": topics, "peers": peers, "routes": status.routes,
+        "level": status.protocol, "commit": status.commit,
+        "limits": { "links": status.links_max, "streams": status.streams_max },
+    });
+    if !status.trusted.is_empty() {
+        let rows = status.trusted.iter().map(|principal| {
             let rights = Vec::from_iter(principal.permits().iter().map(ToString::to_string));
             json!({ "kind": principal.kind().as_str(), "name": principal.name(), "rights": rights })
         });
         document["trusted"] = rows.collect();
     }
-    if let Some(bytes) = report.history_bytes {
+    if let Some(bytes) = status.history_bytes {
         document["history_bytes"] = bytes.into();
     }
-    if let Some(airtime) = report.airtime {
+    if let Some(airtime) = status.airtime {
         document["radio"] = json!(airtime);
-        document["radio"]["waiting_bytes"] = report.radio_waiting_bytes().into();
+        document["radio"]["waiting_bytes"] = status.radio_waiting_bytes().into();
     }
-    document["problems"] = json!(report.problems.listed());
-    document["problem_counts"] = report
+    document["problems"] = json!(status.problems.listed());
+    document["problem_counts"] = status
         .problems
         .counts()
         .map(|(kind, count)| (kind.name(), count))
@@ -81,28 +62,6 @@ pub fn backlog_value(backlog: &BacklogReport) -> Json {
     })
 }
 
-/// Returns the status of a node.
-#[must_use]
-pub fn status_value(status: &Status, topics: &[TopicStatus]) -> Json {
-    let stores: Vec<Json> = status.stores.iter().map(store).collect();
-    let peers: Vec<Json> = status
-        .peers
-        .iter()
-        .map(|peer| {
-            json!({
-                "node": peer.node.to_string(), "key": peer.key.to_string(), "state": peer.state,
-                "in_flight": peer.in_flight,
-            })
-        })
-        .collect();
-    let topics = Vec::from_iter(topics.iter().map(topic));
-    json!({
-        "node": status.node.to_string(), "key": status.key.to_string(), "version": status.version,
-        "transports": status.transports, "listen": status.listen, "refused_frames": status.refused_frames,
-        "stores": stores, "topics": topics, "peers": peers, "routes": status.routes,
-    })
-}
-
 /// Returns the status of a store, with its complete address.
 #[must_use]
 pub fn store_value(node: &NodeName, status: &StoreStatus) -> Json {
@@ -111,12 +70,50 @@ pub fn store_value(node: &NodeName, status: &StoreStatus) -> Json {
     row
 }
 
-fn topic(status: &TopicStatus) -> Json {
-    let mut row = json!(status);
-    if let Some(counts) = MessageCounts::of_position(&status.position) {
+/// Returns the time since the last message of a subscription, by this machine's clock.
+#[must_use]
+pub fn last_message_age(counts: &MessageCounts) -> Option<Duration> {
+    let last = UNIX_EPOCH + Duration::from_nanos(counts.last?.as_ns().try_into().ok()?);
+    Some(last.elapsed().unwrap_or_default())
+}
+
+fn topic(topic: &TopicStatus) -> Json {
+    let mut row = json!({
+        "store": topic.store, "pattern": topic.pattern, "url": topic.url, "used_for": topic.used_for,
+        "state": topic.state, "position": topic.position, "waiting": topic.waiting, "refused": topic.refused,
+    });
+    if let Some(counts) = &topic.counts {
         row["messages"] = counts.messages.into();
         row["repeats"] = counts.repeats.into();
-        row["last_message_age_ms"] = counts.age().map(|age| age.as_millis() as u64).into();
+        row["last_message_age_ms"] = last_message_age(counts)
+            .map(|age| age.as_millis() as u64)
+            .into();
+    }
+    row["phase"] = json!(topic.phase);
+    row
+}
+
+fn detailed_store(status: &Status, own: &StoreStatus) -> Json {
+    let mut row = store(own);
+    row["phase"] = json!(own.phase);
+    row["ready"] = own.is_ready().into();
+    let rows = row["forwards"].as_array_mut().into_iter().flatten();
+    for (row, forward) in rows.zip(&own.forwards) {
+        row["phase"] = json!(forward.phase);
+    }
+    let has_topic = status.topics.iter().any(|topic| topic.store == own.name);
+    if own.phase != PartPhase::Starting && (has_topic || !own.forwards.is_empty()) {
+        row["backlogs"] = own.backlogs.iter().map(backlog_value).collect();
+    }
+    if !own.indexes.is_empty() {
+        row["indexes"] = own.indexes.iter().map(index_value).collect();
+    }
+    if own.authority == "strong" {
+        row["cluster"] = match &own.cluster {
+            Some(cluster) => json!(cluster),
+            None => json!({ "leader": null, "running": null, "size": null }),
+        };
+        row["cluster"]["members"] = members(status, &own.name).collect();
     }
     row
 }
@@ -140,29 +137,20 @@ fn store(store: &StoreStatus) -> Json {
     })
 }
 
-fn rows(list: &mut Json) -> impl Iterator<Item = &mut Json> {
-    list.as_array_mut().into_iter().flatten()
-}
-
-fn add_phases(list: &mut Json, phases: &[PartPhase]) {
-    for (row, phase) in rows(list).zip(phases) {
-        row["phase"] = json!(phase);
-    }
-}
-
 /// Returns the cluster members among this node and its connected peers: the nodes whose process names begin with the
 /// cluster's name and a number.
-fn members<'a>(report: &'a NodeReport, cluster: &str) -> impl Iterator<Item = &'a str> {
+fn members<'a>(status: &'a Status, cluster: &str) -> impl Iterator<Item = &'a str> {
     let prefix = format!("{cluster}-");
     let is_member = move |node: &&NodeName| {
         let rest = node.process().strip_prefix(&prefix);
         rest.is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
     };
-    let connected = report
-        .peers()
-        .filter(|(_, phase)| *phase == PartPhase::Running);
-    std::iter::once(&report.status.node)
-        .chain(connected.map(|(peer, _)| &peer.node))
+    let connected = status
+        .peers
+        .iter()
+        .filter(|peer| peer.phase == PartPhase::Running);
+    std::iter::once(&status.node)
+        .chain(connected.map(|peer| &peer.node))
         .filter(is_member)
         .map(NodeName::as_str)
 }

@@ -2,8 +2,6 @@
 
 use core::fmt;
 
-use crate::VERSION;
-
 /// The side that ended a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Party {
@@ -27,12 +25,7 @@ pub enum EndingKind {
     /// configuration.
     Denied,
     /// The sides use different protocol versions.
-    Version {
-        /// The version of this side.
-        ours: u32,
-        /// The version of the peer.
-        theirs: u32,
-    },
+    Version,
     /// The signature of the greeting is invalid.
     BadSignature,
     /// The peer does not have the expected key.
@@ -62,7 +55,7 @@ impl EndingKind {
             Self::Lost => 1,
             Self::Silent => 2,
             Self::Denied => 3,
-            Self::Version { .. } => 4,
+            Self::Version => 4,
             Self::BadSignature => 5,
             Self::WrongKey => 6,
             Self::Myself => 7,
@@ -76,16 +69,13 @@ impl EndingKind {
         }
     }
 
-    pub(crate) const fn from_code(code: u16, their_version: u32) -> Self {
+    pub(crate) const fn from_code(code: u16) -> Self {
         match code {
             0 => Self::Done,
             1 => Self::Lost,
             2 => Self::Silent,
             3 => Self::Denied,
-            4 => Self::Version {
-                ours: VERSION,
-                theirs: their_version,
-            },
+            4 => Self::Version,
             5 => Self::BadSignature,
             6 => Self::WrongKey,
             7 => Self::Myself,

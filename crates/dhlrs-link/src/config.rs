@@ -4,17 +4,14 @@ use dhlrs_path::NodeName;
 
 use crate::{Admission, Requirements};
 
-/// The version of the link protocol. Peers with different versions cannot connect.
-pub const VERSION: u32 = 1;
-
 /// Maximum size of a frame in bytes.
 pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
 
-/// Maximum size of a message in bytes: a frame without its header.
-pub const MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - crate::frame::DATA_HEAD_BYTES_MAX;
+/// Size in bytes that a frame needs beyond its message, for the header and the encryption.
+pub(crate) const FRAME_OVERHEAD_BYTES: usize = 512;
 
-/// Maximum size of a message in bytes if connections may be encrypted. Encryption adds overhead to each frame.
-pub const SEALED_MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - 512;
+/// Maximum size of a message in bytes.
+pub const MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - FRAME_OVERHEAD_BYTES;
 
 /// Maximum number of frames of one connection that the driver holds and has not reported as sent. The driver's queue
 /// needs this capacity.

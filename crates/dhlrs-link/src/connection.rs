@@ -17,12 +17,10 @@ pub(crate) struct Connection {
     pub(crate) side: Side,
     /// Whether the peer of an outgoing connection must pass the admission check for incoming peers.
     pub(crate) needs_admission: bool,
-    /// Whether a peer without link encryption is refused.
-    pub(crate) needs_seal: bool,
     /// Whether only the keys added with [`Admission::list`](crate::Admission::list) are admitted.
     pub(crate) needs_listing: bool,
-    /// `None`: this side does not offer link encryption.
-    pub(crate) medium: Option<Medium>,
+
+    pub(crate) medium: Medium,
     pub(crate) additions: Additions,
     pub(crate) outbox: Outbox,
     pub(crate) phase: Phase,
@@ -64,7 +62,7 @@ impl Connection {
     pub(crate) fn new(
         link: LinkId,
         side: Side,
-        medium: Option<Medium>,
+        medium: Medium,
         additions: Additions,
         handshake: Handshake,
         now_ms: u64,
@@ -72,7 +70,7 @@ impl Connection {
         Self {
             side,
             needs_admission: false,
-            needs_seal: false,
+
             needs_listing: false,
             medium,
             additions,
@@ -99,7 +97,7 @@ impl Connection {
 
     /// A slow connection has no pings and no idle timeout, because one frame can take an hour.
     pub(crate) fn is_slow(&self) -> bool {
-        self.medium == Some(Medium::Slow)
+        self.medium == Medium::Slow
     }
 
     /// Sends a handshake answer from the accepting side.
@@ -155,9 +153,9 @@ impl Connection {
 }
 
 /// Maximum time in ms for the handshake over this medium.
-pub(crate) fn handshake_ms_max(config: &Config, medium: Option<Medium>) -> u64 {
+pub(crate) fn handshake_ms_max(config: &Config, medium: Medium) -> u64 {
     match medium {
-        Some(Medium::Slow) => config.handshake_ms_max.max(SLOW_HANDSHAKE_MS),
+        Medium::Slow => config.handshake_ms_max.max(SLOW_HANDSHAKE_MS),
         _ => config.handshake_ms_max,
     }
 }

@@ -56,8 +56,7 @@ pub enum SendErrorKind {
     NoSession,
     /// The session's send queue is full. Wait for [`Writable`](crate::LinkOutput::Writable).
     Full,
-    /// The message is longer than [`MESSAGE_BYTES_MAX`]. Once [`Links::open`](crate::Links::open) has been called, the
-    /// limit is [`SEALED_MESSAGE_BYTES_MAX`](crate::SEALED_MESSAGE_BYTES_MAX). Retrying cannot help.
+    /// The message is longer than [`MESSAGE_BYTES_MAX`]. Retrying cannot help.
     TooLarge,
 }
 
@@ -66,24 +65,11 @@ pub enum SendErrorKind {
 pub struct SendError {
     kind: SendErrorKind,
     message: Bytes,
-    message_bytes_max: usize,
 }
 
 impl SendError {
     pub(crate) const fn new(kind: SendErrorKind, message: Bytes) -> Self {
-        Self {
-            kind,
-            message,
-            message_bytes_max: MESSAGE_BYTES_MAX,
-        }
-    }
-
-    pub(crate) const fn too_large(message: Bytes, message_bytes_max: usize) -> Self {
-        Self {
-            kind: SendErrorKind::TooLarge,
-            message,
-            message_bytes_max,
-        }
+        Self { kind, message }
     }
 
     /// Returns the reason, from which the caller can decide how to react.
@@ -107,9 +93,8 @@ impl fmt::Display for SendError {
             SendErrorKind::TooLarge => {
                 write!(
                     f,
-                    "message too large: {} bytes, limit {}",
-                    self.message.len(),
-                    self.message_bytes_max
+                    "message too large: {} bytes, limit {MESSAGE_BYTES_MAX}",
+                    self.message.len()
                 )
             }
         }

@@ -6,7 +6,7 @@ use dhlrs_clock::Time;
 use crate::connection::Phase;
 use crate::frame::{self, Frame, FrameError};
 use crate::session::Violation;
-use crate::{Ending, EndingKind, LinkId, LinkOutput, Links, Party, RETRANSMIT_MS_MAX, VERSION};
+use crate::{Ending, EndingKind, LinkId, LinkOutput, Links, Party, RETRANSMIT_MS_MAX};
 
 impl Links {
     pub(crate) fn frame(
@@ -172,16 +172,15 @@ impl Links {
         outputs: &mut Vec<LinkOutput>,
     ) {
         self.counters.malformed += 1;
-        let kind = match err {
-            FrameError::Version { theirs } => EndingKind::Version {
-                ours: VERSION,
-                theirs: *theirs,
-            },
-            _ => EndingKind::Malformed,
-        };
-        let is_lossy = self.connections.get(&link).is_some_and(|c| c.is_lossy());
-        if !is_lossy || matches!(kind, EndingKind::Version { .. }) {
-            self.end_as(now, link, None, kind, &err.to_string(), outputs);
+        if !self.connections.get(&link).is_some_and(|c| c.is_lossy()) {
+            self.end_as(
+                now,
+                link,
+                None,
+                EndingKind::Malformed,
+                &err.to_string(),
+                outputs,
+            );
         }
     }
 

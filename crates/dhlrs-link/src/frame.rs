@@ -5,10 +5,10 @@ use dhlrs_codec::{DecodeError, bounded_string, decode, decode_head, encode};
 use dhlrs_identity::{PublicKey, Signature};
 use serde::{Deserialize, Serialize};
 
-use crate::{EndingKind, FRAME_BYTES_MAX, VERSION};
+use crate::{EndingKind, FRAME_BYTES_MAX};
 
 /// Maximum size in bytes of a message's header: kind, sequence number and acknowledgement.
-pub(crate) const DATA_HEAD_BYTES_MAX: usize = 32;
+const DATA_HEAD_BYTES_MAX: usize = 32;
 
 const GREETING_BYTES_MAX: usize = 1024;
 const BYE_BYTES_MAX: usize = 1024;
@@ -16,7 +16,9 @@ const BYE_MESSAGE_BYTES_MAX: usize = 512;
 const NODE_NAME_BYTES_MAX: usize = 511;
 
 // Distinguishes peers of this protocol from programs that connect by mistake.
-const MAGIC: &[u8; 4] = b"dhlr";
+const MAGIC: &[u8; 5] = b"dhlr\x01";
+/// The byte between the kind of a BYE frame and its content.
+const BYE_FORMAT: u8 = 1;
 
 const HELLO: u8 = 1;
 const AUTH: u8 = 2;
@@ -41,6 +43,7 @@ pub(crate) enum Frame {
     Bye { kind: EndingKind, message: Box<str> },
 }
 
+// This format must stay the same in all versions, so that a peer can read the name and the version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
     #[serde(deserialize_with = "bounded_string::<_, NODE_NAME_BYTES_MAX>")]
@@ -73,7 +76,7 @@ pub(crate) enum FrameError {
     TooLarge { bytes: usize },
     UnknownKind(u8),
     NoMagic,
-    Version { theirs: u32 },
+
     Malformed(DecodeError),
 }
 
@@ -92,18 +95,6 @@ impl core::fmt::Display for FrameError {
             }
             Self::UnknownKind(kind) => write!(f, "unknown kind of frame: {kind}"),
             Self::NoMagic => f.write_str("not a greeting of this protocol"),
-            Self::Version { theirs } if *theirs > VERSION => {
-                write!(
-                    f,
-                    "one side speaks link version {theirs}, the other {VERSION}: upgrade the older one"
-                )
-            }
-            Self::Version { theirs } => {
-                write!(
-                    f,
-                    "one side speaks link version {VERSION}, the other {theirs}: upgrade the older one"
-                )
-            }
             Self::Malformed(err) => write!(f, "malformed frame: {err}"),
         }
     }
@@ -141,13 +132,9 @@ impl Frame {
                 Self::Ping
             }
             BYE => {
-                let Bye {
-                    version,
-                    code,
-                    message,
-                } = decode(rest, BYE_BYTES_MAX)?;
+                let (_, Bye { code, message }): (u8, _) = decode(rest, BYE_BYTES_MAX)?;
                 Self::Bye {
-                    kind: EndingKind::from_code(code, version),
+                    kind: EndingKind::from_code(code),
                     message: message.into(),
                 }
             }
@@ -158,22 +145,14 @@ impl Frame {
 
 fn decode_hello(rest: &[u8]) -> Result<Hello, FrameError> {
     let rest = rest.strip_prefix(MAGIC).ok_or(FrameError::NoMagic)?;
-    // Decode only the version first, because other versions may use a different format for the rest of the frame.
-    let (version, used) = decode_head::<u32>(rest, FRAME_BYTES_MAX)?;
-    if version != VERSION {
-        return Err(FrameError::Version { theirs: version });
-    }
-    Ok(decode(
-        rest.get(used..).unwrap_or_default(),
-        GREETING_BYTES_MAX,
-    )?)
+    Ok(decode(rest, GREETING_BYTES_MAX)?)
 }
 
 pub(crate) fn hello(hello: &Hello) -> Bytes {
     let mut frame = vec![HELLO];
     frame.extend_from_slice(MAGIC);
     // Cannot fail: the name is the only field of variable size, and every valid name fits.
-    frame.extend(encode(&(VERSION, hello), GREETING_BYTES_MAX).unwrap_or_default());
+    frame.extend(encode(hello, GREETING_BYTES_MAX).unwrap_or_default());
     frame.into()
 }
 
@@ -216,9 +195,8 @@ pub(crate) fn ping() -> Bytes {
 
 pub(crate) fn bye(kind: EndingKind, message: &str) -> Bytes {
     let message = &message[..message.floor_char_boundary(BYE_MESSAGE_BYTES_MAX)];
-    let mut frame = vec![BYE];
+    let mut frame = vec![BYE, BYE_FORMAT];
     let bye = Bye {
-        version: VERSION,
         code: kind.to_code(),
         message: message.to_owned(),
     };
@@ -230,7 +208,6 @@ pub(crate) fn bye(kind: EndingKind, message: &str) -> Bytes {
 // This format must stay the same in all versions, so that a peer can report a version mismatch.
 #[derive(Serialize, Deserialize)]
 struct Bye {
-    version: u32,
     code: u16,
     #[serde(deserialize_with = "bounded_string::<_, BYE_MESSAGE_BYTES_MAX>")]
     message: String,

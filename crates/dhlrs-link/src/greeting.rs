@@ -13,10 +13,11 @@ use dhlrs_identity::Signature;
 use crate::connection::{Phase, Repeat};
 use crate::frame::{self, Credit, Hello, Resume};
 use crate::handshake::{Greeting, Handshake, Role, Sealing, Theirs};
-use crate::offer;
+
 use crate::session::Session;
 use crate::{
     CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, LinkId, LinkOutput, Links, Medium, Peer, Side,
+    offer, version,
 };
 
 /// The reason why a greeting is refused.
@@ -140,6 +141,9 @@ impl Links {
             key: hello.key,
             name,
         });
+        if let Some(message) = version::mismatch(&self.us.name, &peer.name, &hello.incarnation) {
+            return Err(Refusal::new(EndingKind::Version, message));
+        }
         if peer.name == self.us.name {
             return Err(match peer.key == self.us.key {
                 true if hello.incarnation != self.incarnation => {
@@ -176,15 +180,6 @@ impl Links {
         }
         if self.name_is_taken(&peer) {
             return Err(denied(&peer, "another key is connected under the name"));
-        }
-        if connection.needs_seal && !offer::seals(connection.medium, &hello.nonce) {
-            return Err(Refusal::new(
-                EndingKind::Missing,
-                format!(
-                    "{} requires encryption, and {} is too old to encrypt the link: upgrade it, or use wss://",
-                    self.us.name, peer.name
-                ),
-            ));
         }
         Ok(Theirs { frame, hello, peer })
     }
@@ -380,17 +375,16 @@ impl Links {
             // A peer that offers to resume the session has lost the connection that still looks open on this side.
             // Exception: if that connection is very recent, the offer may have been sent before the connection was
             // established.
-            let medium = self.connections.get(&old).and_then(|old| old.medium);
+            let medium = self
+                .connections
+                .get(&old)
+                .map_or(Medium::Network, |old| old.medium);
             let young_ms_max = crate::connection::handshake_ms_max(&self.config, medium);
             let is_young = session
                 .attached_ms()
                 .is_some_and(|since_ms| now.monotonic_ms - since_ms < young_ms_max);
             // Between a radio link and a faster link, keep the faster one.
-            let is_slow = |link| {
-                self.connections
-                    .get(&link)
-                    .is_some_and(|own| own.medium == Some(Medium::Slow))
-            };
+            let is_slow = |link| self.connections.get(&link).is_some_and(|own| own.is_slow());
             let stays = same_process
                 && if is_slow(old) != is_slow(link) {
                     is_slow(link)
@@ -473,8 +467,8 @@ impl Links {
     fn hello(&mut self, now: Time, link: LinkId, resume: Option<Resume>, credit: Credit) -> Bytes {
         self.nonces += 1;
         let mut nonce = blake3::keyed_hash(&self.entropy, &self.nonces.to_le_bytes()).into();
-        if let Some(medium) = self.connections.get(&link).and_then(|c| c.medium) {
-            offer::mark(&mut nonce, medium);
+        if let Some(connection) = self.connections.get(&link) {
+            offer::mark(&mut nonce, connection.medium);
         }
         frame::hello(&Hello {
             name: self.us.name.to_string(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use dhlrs_identity::PublicKey;
 
-use crate::{ChannelProperties, Ending, LinkId, Peer};
+use crate::{ChannelProperties, Ending, LinkId, Medium, Peer};
 
 /// The side that opened a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Side {
 /// An event that the driver reports to [`Links`](crate::Links).
 #[derive(Clone, Debug)]
 pub enum LinkInput {
-    /// A channel is open.
+    /// A channel is open. Its connection is encrypted, unless both sides report [`Medium::Local`].
     Opened {
         /// A new number for the connection.
         link: LinkId,
@@ -47,6 +47,8 @@ pub enum LinkInput {
         capability: ChannelProperties,
         /// The side that opened the channel.
         side: Side,
+        /// The medium over which the channel runs.
+        medium: Medium,
     },
     /// A frame has arrived.
     Frame {

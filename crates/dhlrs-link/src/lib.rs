@@ -8,7 +8,7 @@
 //! use std::sync::Arc;
 //! use dhlrs_clock::Time;
 //! use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
-//! use dhlrs_link::{Config, LinkId, LinkInput, LinkOutput, Links};
+//! use dhlrs_link::{Config, LinkId, LinkInput, LinkOutput, Links, Medium, Side};
 //!
 //! let (alice, bob) = (Links::new(config("a/main")?, signer(1), Arc::new(Ed25519Verifier), [1; 32]),
 //!                     Links::new(config("b/main")?, signer(2), Arc::new(Ed25519Verifier), [2; 32]));
@@ -21,8 +21,8 @@
 //!
 //! // A simulated wire: deliver frames in both directions until neither side has more to send.
 //! let mut todo = vec![
-//!     (0, LinkInput::Opened { link, capability: stream.clone(), side: dhlrs_link::Side::connected() }),
-//!     (1, LinkInput::Opened { link, capability: stream, side: dhlrs_link::Side::Accepted { open: true } }),
+//!     (0, LinkInput::Opened { link, capability: stream.clone(), side: Side::connected(), medium: Medium::Local }),
+//!     (1, LinkInput::Opened { link, capability: stream, side: Side::Accepted { open: true }, medium: Medium::Local }),
 //! ];
 //! let mut story = Vec::new();
 //! while !todo.is_empty() {
@@ -63,7 +63,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! [`Links::open`] encrypts a connection if the peer supports it, unless the connection stays within one machine. Link
+//! A connection is encrypted, unless it stays within one machine. Link
 //! encryption, called `seal` in the code, uses the Noise protocol, and both sides sign the key exchange.
 //!
 //! A link covers one hop. Multi-hop requests between stores have their own sessions in `dhlrs-store`, and `dhlrs-wire`
@@ -83,7 +83,7 @@ mod greeting;
 mod handshake;
 mod io;
 mod key_exchange;
-mod level;
+
 mod links;
 mod medium;
 mod noise;
@@ -94,16 +94,14 @@ mod requirements;
 mod seal;
 mod session;
 mod traffic;
+mod version;
 
 pub use admission::Admission;
 pub use channel_properties::ChannelProperties;
-/// The former name of [`ChannelProperties`].
-pub use channel_properties::ChannelProperties as Capability;
 pub use close_reason::{Ending, EndingKind, Party};
 pub use config::{
     CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Config, FRAME_BYTES_MAX, HANDSHAKES_MAX, LINK_BYTES_MAX,
-    LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SEALED_MESSAGE_BYTES_MAX, SESSION_BYTES_MAX,
-    SESSION_MESSAGES_MAX, VERSION,
+    LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX,
 };
 pub use counters::Counters;
 pub use error::{MissingError, SendError, SendErrorKind};
@@ -112,6 +110,7 @@ pub use links::Links;
 pub use medium::Medium;
 pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
+pub use version::VERSION;
 
 // Exported for the other crates of this workspace.
 #[doc(hidden)]

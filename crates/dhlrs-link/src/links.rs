@@ -10,12 +10,12 @@ use dhlrs_identity::{Signer, Verifier};
 use crate::connection::{Connection, Phase, handshake_ms_max};
 use crate::frame;
 use crate::handshake::Handshake;
-use crate::level;
 use crate::session::Session;
+use crate::version;
 use crate::{
     ChannelProperties, Config, Counters, Ending, EndingKind, HANDSHAKES_MAX, LinkId, LinkInput,
-    LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SEALED_MESSAGE_BYTES_MAX,
-    SESSIONS_BYTES_MAX, SendError, SendErrorKind, Side,
+    LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SESSIONS_BYTES_MAX, SendError,
+    SendErrorKind, Side,
 };
 
 /// All links of one process: connections, and the sessions that survive them.
@@ -35,7 +35,7 @@ pub struct Links {
     pub(crate) nonces: u64,
     /// The maximum number of connected sessions per key.
     pub(crate) key_sessions_max: usize,
-    message_bytes_max: usize,
+
     pub(crate) connections: BTreeMap<LinkId, Connection>,
     // Invariant: each name has at most one session. A session's link is the established connection with its peer.
     pub(crate) sessions: BTreeMap<Arc<Peer>, Session>,
@@ -71,6 +71,7 @@ impl Links {
             .update(&entropy)
             .finalize_xof()
             .fill(&mut incarnation);
+        version::mark(&mut incarnation);
         Self {
             config,
             signer,
@@ -80,28 +81,13 @@ impl Links {
             entropy,
             nonces: 0,
             key_sessions_max: usize::MAX,
-            message_bytes_max: MESSAGE_BYTES_MAX,
+
             connections: BTreeMap::new(),
             sessions: BTreeMap::new(),
             names: BTreeMap::new(),
             timers: BTreeSet::new(),
             counters: Counters::default(),
         }
-    }
-
-    /// Sets the protocol level that peers see: the number says which messages this process can decode or forward. The
-    /// default is 1.
-    #[must_use]
-    pub fn with_level(mut self, level: u16) -> Self {
-        level::mark(&mut self.incarnation, level);
-        self
-    }
-
-    /// Returns the protocol level of a peer. `None`: there is no link session with the peer.
-    #[must_use]
-    pub fn level(&self, peer: &Peer) -> Option<u16> {
-        let session = self.sessions.get(peer)?;
-        Some(level::of(session.peer_incarnation()))
     }
 
     /// Returns the bytes that distinguish one run of a peer's process from the next. `None`: there is no session with
@@ -125,7 +111,8 @@ impl Links {
                 link,
                 capability,
                 side,
-            } => self.opened(now, link, &capability, side, None, outputs),
+                medium,
+            } => self.opened(now, link, &capability, side, medium, outputs),
             LinkInput::Frame { link, bytes } => self.frame(now, link, bytes, outputs),
             LinkInput::Sent { link, frames } => {
                 if let Some(connection) = self.connections.get_mut(&link) {
@@ -145,38 +132,12 @@ impl Links {
         }
     }
 
-    /// Like [`LinkInput::Opened`], and offers to encrypt the connection. The connection is encrypted if the peer makes
-    /// the offer too, unless both sides report [`Medium::Local`].
-    ///
-    /// After the first call, every message is limited to [`SEALED_MESSAGE_BYTES_MAX`], whichever connection carries it.
-    /// The channel's frames must hold 512 bytes more than the longest message.
-    pub fn open(
-        &mut self,
-        now: Time,
-        link: LinkId,
-        capability: &ChannelProperties,
-        side: Side,
-        medium: Medium,
-        outputs: &mut Vec<LinkOutput>,
-    ) {
-        self.message_bytes_max = SEALED_MESSAGE_BYTES_MAX;
-        self.opened(now, link, capability, side, Some(medium), outputs);
-    }
-
     /// Applies the admission check for incoming peers to the peer of this outgoing connection. Call this before the
     /// first frame.
     #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
             connection.needs_admission = true;
-        }
-    }
-
-    /// Refuses the peer of a connection unless it encrypts the link. Call this before the first frame.
-    #[doc(hidden)]
-    pub fn require_seal(&mut self, link: LinkId) {
-        if let Some(connection) = self.connections.get_mut(&link) {
-            connection.needs_seal = true;
         }
     }
 
@@ -223,11 +184,11 @@ impl Links {
         connection.peer().map(|_| connection.outbox.is_sealed())
     }
 
-    /// The medium of the connection to a peer. `None`: there is no connection, or it was opened without a medium.
+    /// The medium of the connection to a peer. `None`: there is no connection.
     #[must_use]
     pub fn medium(&self, peer: &Peer) -> Option<Medium> {
         let link = self.sessions.get(peer)?.link()?;
-        self.connections.get(&link)?.medium
+        Some(self.connections.get(&link)?.medium)
     }
 
     /// Queues a message. Messages are sent in order, and resent after a lost connection, until the peer has
@@ -252,8 +213,8 @@ impl Links {
         let Some(session) = self.sessions.get_mut(peer) else {
             return Err(SendError::new(SendErrorKind::NoSession, message));
         };
-        if message.len() > self.message_bytes_max {
-            return Err(SendError::too_large(message, self.message_bytes_max));
+        if message.len() > MESSAGE_BYTES_MAX {
+            return Err(SendError::new(SendErrorKind::TooLarge, message));
         }
         if !has_room {
             return Err(SendError::new(session.refuse(), message));
@@ -364,7 +325,7 @@ impl Links {
         link: LinkId,
         capability: &ChannelProperties,
         side: Side,
-        medium: Option<Medium>,
+        medium: Medium,
         outputs: &mut Vec<LinkOutput>,
     ) {
         let handshakes = self
@@ -372,11 +333,7 @@ impl Links {
             .values()
             .filter(|c| matches!(c.phase, Phase::Handshake(_)))
             .count();
-        let requirements = match medium {
-            Some(_) => &self.config.requirements.with_room_for_the_seal(),
-            None => &self.config.requirements,
-        };
-        let refusal = match requirements.compare(capability) {
+        let refusal = match self.config.requirements.compare(capability) {
             Err(err) => Err((EndingKind::Missing, err.to_string())),
             Ok(_) if handshakes >= HANDSHAKES_MAX => Err((
                 EndingKind::Busy,

@@ -1,6 +1,7 @@
 //! The requirements on a channel, and the properties that a link adds to it.
 
-use crate::{ChannelProperties, MESSAGE_BYTES_MAX, MissingError, SEALED_MESSAGE_BYTES_MAX};
+use crate::config::FRAME_OVERHEAD_BYTES;
+use crate::{ChannelProperties, MESSAGE_BYTES_MAX, MissingError};
 
 /// The requirements that higher layers place on one hop. Every link also delivers each message once and in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -8,7 +9,7 @@ pub struct Requirements {
     /// Size in bytes of the longest message.
     pub message_bytes_max: usize,
     /// Whether the channel must be encrypted, so that no third party can read or change a message. The link's own encryption
-    /// does not count, because the peer may not offer it.
+    /// does not count.
     pub encrypted: bool,
 }
 
@@ -51,14 +52,6 @@ pub enum Missing {
 }
 
 impl Requirements {
-    pub(crate) fn with_room_for_the_seal(&self) -> Self {
-        let seal_bytes = MESSAGE_BYTES_MAX - SEALED_MESSAGE_BYTES_MAX;
-        Self {
-            message_bytes_max: self.message_bytes_max.min(SEALED_MESSAGE_BYTES_MAX) + seal_bytes,
-            encrypted: self.encrypted,
-        }
-    }
-
     /// Compares the requirements with a channel's capability. Returns the properties that the link must add.
     ///
     /// # Errors
@@ -66,9 +59,7 @@ impl Requirements {
     /// [`MissingError`] lists all required properties that the channel lacks and the link cannot add.
     pub fn compare(&self, capability: &ChannelProperties) -> Result<Additions, MissingError> {
         let mut missing = Vec::new();
-        let needed = self
-            .message_bytes_max
-            .saturating_add(crate::frame::DATA_HEAD_BYTES_MAX);
+        let needed = self.message_bytes_max.saturating_add(FRAME_OVERHEAD_BYTES);
         if capability.frame_bytes_max < needed {
             missing.push(Missing::FrameBytes {
                 needed,

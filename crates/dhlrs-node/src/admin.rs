@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dhlrs_bag::Timestamp;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{

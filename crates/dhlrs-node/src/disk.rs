@@ -18,7 +18,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{BlobLimits, DataDir, Prunable, StorageError, Vfs};

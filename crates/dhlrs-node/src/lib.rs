@@ -113,6 +113,8 @@ pub use config::memory::{default_memory_limit, resident_bytes};
 pub use config::store_options::StoreOptions;
 #[doc(hidden)]
 pub use dhlrs_engine::MemoryLimit;
+#[doc(hidden)]
+pub use dhlrs_link::VERSION as PROTOCOL_VERSION;
 pub use dhlrs_rules::FunctionOptions;
 #[doc(hidden)]
 pub use disk::spool::{OpenSpool, vfs_for_logs};

@@ -254,7 +254,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// As [`status_of`](Self::status_of); `Unsupported` from a process that is too old to support topics.
+    /// As [`status_of`](Self::status_of).
     pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
         NodeHandle::from(self).topics_of(node).await
     }

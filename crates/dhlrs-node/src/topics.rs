@@ -14,12 +14,12 @@ mod structured;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use dhlrs_json::MessageCounts;
 use dhlrs_path::{NodeName, Pattern, PatternStep, StoreName};
 use dhlrs_store::Store;
 use dhlrs_transport::{
     Backoff, Keeps, Registry, Topic, TransportError, TransportErrorKind, TransportUrl,
 };
+use dhlrs_wire::MessageCounts;
 use dhlrs_wire::{PartPhase, TopicStatus};
 use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::{info, warn};
@@ -262,6 +262,8 @@ impl TopicTask {
             position: progress.position.clone(),
             waiting: progress.lag,
             refused: progress.refused,
+            phase,
+            counts: matches!(self.used_for, TopicUse::Messages).then_some(progress.counts),
         };
         let number = self.number;
         let publication = match self.used_for {
@@ -269,7 +271,7 @@ impl TopicTask {
             _ => None,
         };
         let told = (self.shared)
-            .with_engine(move |engine| engine.report_topic(number, status, phase, publication));
+            .with_engine(move |engine| engine.report_topic(number, status, publication));
         told.await.map_err(|_| End::Node)
     }
 

@@ -2,11 +2,14 @@
 
 use core::fmt;
 
+use dhlrs_bag::Value;
+
 /// A name, a binding, an add or a set was refused. Nothing has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyError {
     kind: PolicyErrorKind,
     message: String,
+    operand: Option<Value>,
 }
 
 /// The kind of a [`PolicyError`].
@@ -30,7 +33,25 @@ pub enum PolicyErrorKind {
 impl PolicyError {
     pub(crate) fn new(kind: PolicyErrorKind, message: impl Into<String>) -> Self {
         let message = message.into();
-        Self { kind, message }
+        Self {
+            kind,
+            message,
+            operand: None,
+        }
+    }
+
+    pub(crate) fn not_number(operand: &Value, message: String) -> Self {
+        Self {
+            kind: PolicyErrorKind::NotNumber,
+            message,
+            operand: Some(operand.clone()),
+        }
+    }
+
+    /// The value or the amount of an add that is no int and no decimal. `None`: the error has another cause.
+    #[must_use]
+    pub const fn operand(&self) -> Option<&Value> {
+        self.operand.as_ref()
     }
 
     /// The kind of the error.

@@ -22,7 +22,7 @@ pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyErr
             let found = value.type_name();
             let message =
                 format!("{what} has the type {found}, and an add needs an int or a decimal");
-            PolicyError::new(PolicyErrorKind::NotNumber, message)
+            PolicyError::not_number(value, message)
         })
     };
     let terms = [

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use dhlrs_bag::{GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_engine::port::Input;
-use dhlrs_engine::{CallId, Engine, Local, Write};
+use dhlrs_engine::{CallId, Engine, Input, Write};
 use dhlrs_link::LinkInput;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_storage::{MemoryVfs, Survival};
@@ -354,8 +353,11 @@ impl Cluster {
             incarnation: None,
             reason: None,
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
-        self.call_store(node, target, |call, target| Local::Write {
+        self.call_store(node, target, |call, target| Input::Write {
+            cause: Vec::new(),
+            principal: None,
             call,
             target,
             write,
@@ -365,7 +367,8 @@ impl Cluster {
 
     /// Starts a watch, as a node's application code would.
     pub fn watch(&mut self, node: NodeIndex, target: &str, watch: Watch) -> CallId {
-        self.call_store(node, target, |call, target| Local::Watch {
+        self.call_store(node, target, |call, target| Input::Watch {
+            ends_if_away: false,
             call,
             target,
             watch,
@@ -377,7 +380,7 @@ impl Cluster {
         &mut self,
         node: NodeIndex,
         target: &str,
-        local: impl FnOnce(CallId, StoreAddress) -> Local,
+        local: impl FnOnce(CallId, StoreAddress) -> Input,
     ) -> CallId {
         let call = self.calls.begin(node);
         match target.parse() {
@@ -397,7 +400,8 @@ impl Cluster {
         timeout_ms: u64,
     ) -> CallId {
         let call = self.calls.begin(node);
-        let local = Local::Request {
+        let local = Input::Request {
+            is_default_timeout: false,
             call,
             node: target.clone(),
             store: store.and_then(|store| store.parse().ok()),
@@ -409,7 +413,7 @@ impl Cluster {
     }
 
     /// Makes any other call from a node's application code. The call ends the node's turn.
-    pub fn local(&mut self, node: NodeIndex, local: Local) {
+    pub fn local(&mut self, node: NodeIndex, local: Input) {
         self.handle(node, local);
         self.end_turn(node);
     }

@@ -1,6 +1,6 @@
 //! The queue of scheduled events, in time order.
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 
 use crate::network::WireId;

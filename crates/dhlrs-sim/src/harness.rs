@@ -9,8 +9,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use dhlrs_bag::{GuardedEdit, Snapshot};
-use dhlrs_engine::port::Input;
-use dhlrs_engine::{CallId, Local, Write};
+use dhlrs_engine::{CallId, Input, Write};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{Fault, Vfs};
 use dhlrs_wire::{Delivery, Extra, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch};
@@ -221,7 +220,7 @@ impl<K: Kind> Storm<K> {
         match self.readers.delivered(call, delivery)? {
             Told::Changes(_, 0) => {}
             Told::Changes(node, changes) => {
-                self.cluster.local(node, Local::Credit { call, changes });
+                self.cluster.local(node, Input::Credit { call, changes });
             }
             Told::End(node) => self.watch(node, None),
         }
@@ -270,12 +269,12 @@ impl<K: Kind> Storm<K> {
             incarnation: None,
             reason: None,
             emitted: Vec::new(),
+            extras,
         };
         let input = Input::Write {
             call,
             target,
             write,
-            extras,
             cause: Vec::new(),
             timeout_ms,
             principal: None,

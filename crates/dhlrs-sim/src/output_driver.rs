@@ -1,6 +1,6 @@
 //! Executes the outputs of an engine: frames, disks, answers.
 
-use dhlrs_engine::port::{Input, Output, Turn};
+use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 
@@ -46,13 +46,13 @@ impl Cluster {
         medium: Medium,
     ) {
         let capability = capability.clone();
-        let opened = Input::Opened {
+        let opened = LinkInput::Opened {
             link,
             capability,
             side,
             medium,
         };
-        self.execute(node, opened, Turn::Ends);
+        self.execute(node, Input::Link(opened), Turn::Ends);
     }
 
     fn execute_output(&mut self, node: NodeIndex, output: Output) {
@@ -371,9 +371,7 @@ impl Cluster {
 
 fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
     match input {
-        Input::Opened { link, .. } | Input::Link(LinkInput::Opened { link, .. }) => {
-            ("opened", link.to_string().into_bytes())
-        }
+        Input::Link(LinkInput::Opened { link, .. }) => ("opened", link.to_string().into_bytes()),
         Input::Link(LinkInput::Frame { bytes, .. }) => ("frame", bytes.to_vec()),
         Input::Link(LinkInput::Sent { .. }) => ("sent", Vec::new()),
         Input::Link(LinkInput::Closed { link }) => ("closed", link.to_string().into_bytes()),

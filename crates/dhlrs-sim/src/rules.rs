@@ -1,6 +1,6 @@
 //! Rule stores, and the functions that their rules call.
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_rules::{Fields, Outcome};
 use dhlrs_store::{ErrandId, Mirroring, Ruling};

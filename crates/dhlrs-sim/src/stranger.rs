@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
-use dhlrs_link::{Config, LinkId, LinkInput, LinkOutput, Links, Side};
+use dhlrs_link::{Config, LinkId, LinkInput, LinkOutput, Links, Medium, Side};
 use dhlrs_path::NodeName;
 use dhlrs_wire::Message;
 
@@ -52,6 +52,7 @@ impl Cluster {
             link,
             capability: capability.clone(),
             side,
+            medium: Medium::Local,
         };
         self.handle(node, Input::Link(opened(Side::Accepted { open: true })));
         stranger.input(self, opened(Side::connected()));

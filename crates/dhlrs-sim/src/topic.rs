@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_engine::{
     Engine, Meeting, MeetingInput, MeetingOutput, MeetingRecord, ToTopic, checkpoint_records,
 };

@@ -1,7 +1,7 @@
 //! Simulates the turns of `dhlrs-node`: calls and frames that are queued together are handled as one batch, followed by
 //! a tick if a tick is due.
 
-use dhlrs_engine::port::{Input, Turn};
+use dhlrs_engine::{Input, Turn};
 use dhlrs_link::LinkInput;
 
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
 //! Wires that open, break and reconnect.
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 
 use crate::cluster::Cluster;

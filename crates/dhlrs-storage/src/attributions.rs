@@ -9,7 +9,7 @@
 //! If history is kept, the empty file `B-N.needs` records that the checkpoint of batch B contains no locally written
 //! event before timestamp N.
 //!
-//! The log does not need these files, so they are never synced, and earlier versions can ignore them. Each range has an
+//! The log does not need these files, so they are never synced. Each range has an
 //! explicit end, so a lost entry leaves events without a note, and never with the note of other events.
 
 #![expect(

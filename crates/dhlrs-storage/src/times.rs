@@ -2,7 +2,7 @@
 //!
 //! `N.times` belongs to the segment that begins with batch N. An entry contains the batch number, the time in ms since
 //! 1970 and a checksum: 8, 8 and 4 little-endian bytes. The log does not need these files. So they are never synced, a
-//! failed write is ignored, and earlier versions can ignore them.
+//! failed write is ignored.
 
 use std::io;
 use std::path::Path;

@@ -1,5 +1,6 @@
 //! The data that reaches the disk: records, the commit groups that carry them, and checkpoints.
 
+pub(crate) mod answer;
 pub(crate) mod checkpoint;
 pub(crate) mod chunk;
 pub(crate) mod cursor;

@@ -41,7 +41,7 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::kinds::ruled::{RuleContext, Ruled};
 pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
-use crate::port::provenance::Provenance;
+
 use crate::port::{Gossip, Output, Outputs, Source};
 use crate::request::{Caller, ErrandId, KindRequest, RequestId};
 use crate::serving::Serving;
@@ -262,9 +262,9 @@ impl Kind {
     }
 
     /// Hands the tree of another store to the rules.
-    pub(crate) fn source(&mut self, now: Time, source: Source, provenance: Provenance) {
+    pub(crate) fn source(&mut self, now: Time, source: Source) {
         if let Self::Ruled(own) = self {
-            own.source(now, source, provenance);
+            own.source(now, source);
         }
     }
 
@@ -297,19 +297,19 @@ impl Kind {
         cx: &mut Context<'_>,
         now: Time,
         caller: &Caller,
-        (intent, extras): (&Intent, &[Extra]),
+        intent: &Intent,
         revision: u64,
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
             Self::Owned => order_checked(cx.state, now, intent, |state, intent| {
-                owned::order(state, intent, extras, revision, room)
+                owned::order(state, intent, revision, room)
             }),
-            Self::Replicated(_) if Extra::ttls(extras).next().is_some() => {
+            Self::Replicated(_) if Extra::ttls(&intent.extras).next().is_some() => {
                 let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: remove old records by a query, or use an owned or a strong store";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
-            Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(extras).next().is_some() => {
+            Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(&intent.extras).next().is_some() => {
                 Err(Refusal::new(
                     RefusalKind::Invalid,
                     "this store is derived from other stores: set the TTL in the source store",
@@ -318,21 +318,16 @@ impl Kind {
             Self::Replicated(_) if cx.state.is_read_only => {
                 Err(Refusal::read_only_copy(&cx.state.address))
             }
-            Self::Replicated(own) => own.order(
-                &mut cx.replica(),
-                now,
-                caller,
-                (intent, extras),
-                revision,
-                room,
-            ),
-            Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
+            Self::Replicated(own) => {
+                own.order(&mut cx.replica(), now, caller, intent, revision, room)
+            }
+            Self::Ruled(_) if Extra::adds(&intent.extras).next().is_some() => {
                 let message = "cannot add to a value in a rule store: apply the add in a store that the rules read";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
             Self::Strong(strong) => order_checked(cx.state, now, intent, |state, intent| {
-                strong.order(state, intent, extras, revision, room)
+                strong.order(state, intent, revision, room)
             }),
             Self::Mirror(own) => own.order(cx.state, intent, revision, room),
         }

@@ -7,7 +7,7 @@
 //! use dhlrs_bag::{Edit, MsgId};
 //! use dhlrs_clock::{Stamp, Time};
 //! use dhlrs_resolver::{Limits, Registry, Resolvers};
-//! use dhlrs_store::{Caller, Config, Input, Output, RequestId, Store};
+//! use dhlrs_store::{Caller, Config, Input, Output, RequestId, Store, Turn};
 //! use dhlrs_wire::{Intent, Request};
 //!
 //! let config = Config::new("base/main".parse()?, "orders".parse()?, [7; 32]);
@@ -22,14 +22,16 @@
 //!     stamp: Stamp::ZERO,
 //!     cause: Vec::new(),
 //!     emitted: Vec::new(),
+//!     extras: Vec::new(),
 //! };
 //! let mut outputs = Vec::new();
-//! store.handle(Time::default(), Input::Request {
+//! store.step(Time::default(), Input::Request {
 //!     id: RequestId(1),
 //!     caller: Caller::own("base/main".parse()?),
+//!     principal: None,
 //!     timeout_ms: 1_000,
-//!     request: Request::Write(Box::new(intent)),
-//! }, &mut outputs);
+//!     request: Request::write(intent),
+//! }, Turn::Ends, &mut outputs);
 //! assert!(matches!(&outputs[1], Output::Answer { result: Ok(_), .. }));
 //! assert_eq!(store.published().get("o1.status").and_then(|v| v.as_text()), Some("paid"));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -38,7 +40,6 @@
 //! This crate uses no IO, clock or random source. The documentation of its types describes sessions, revisions and limits.
 //! `dhlrs-wire` defines the messages, and `dhlrs-engine` runs many stores in one process.
 
-mod compat;
 mod config;
 mod durable;
 mod error;
@@ -46,15 +47,12 @@ mod kinds;
 mod machine;
 mod migrate;
 mod planted;
-#[doc(hidden)]
-pub mod port;
+mod port;
 mod request;
 mod serving;
 mod state;
 mod write;
 
-pub use compat::extended::{ExtendedInput, ExtendedOutput};
-pub use compat::plain::{Input, Output};
 #[doc(hidden)]
 pub use config::check::Check;
 pub use config::derived::{
@@ -69,6 +67,7 @@ pub use config::{
     GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
+pub use durable::answer::ANSWER_BYTES_MAX;
 #[doc(hidden)]
 pub use durable::chunk::TopicPayload;
 pub use durable::cursor::TopicCursor;
@@ -119,13 +118,13 @@ pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource}
 pub use port::kept_log::{LogPiece, LogSource};
 #[doc(hidden)]
 pub use port::memory::{Footprint, MemoryPressure, MemoryState};
-pub use port::provenance::{Provenance, Upstream};
+pub use port::provenance::Upstream;
 #[doc(hidden)]
 pub use port::replay::ReplayCache;
 #[doc(hidden)]
 pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
-pub use port::{Gossip, Neighbour, Reacting, Recovered, Revised, Source};
+pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn};
 pub use request::{Caller, ErrandId, RequestId};
 #[doc(hidden)]
 pub use serving::forward::echo::EchoFilter;
@@ -150,8 +149,8 @@ pub use serving::records::{NodeRecord, Recorded};
 pub use serving::search::index::IndexedField;
 pub use serving::watches::WATCHES_MAX;
 pub use state::session::{
-    ANSWER_BYTES_MAX, NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX,
-    STORE_ANSWER_BYTES_MAX, STORE_SESSIONS_MAX,
+    NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX, STORE_ANSWER_BYTES_MAX,
+    STORE_SESSIONS_MAX,
 };
 #[doc(hidden)]
 pub use write::intent::CONSUMED_PREFIX;

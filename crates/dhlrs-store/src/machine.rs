@@ -280,17 +280,16 @@ impl Store {
     pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
         let mut outputs = Outputs {
             list: std::mem::take(out),
-            has_plain_driver: false,
         };
         self.step_into(now, input, turn, &mut outputs);
         *out = outputs.list;
     }
 
-    pub(crate) fn step_into(&mut self, now: Time, input: Input, turn: Turn, out: &mut Outputs) {
+    fn step_into(&mut self, now: Time, input: Input, turn: Turn, out: &mut Outputs) {
         let is_write = matches!(
             &input,
             Input::Request {
-                request: AnyRequest::Write { .. },
+                request: AnyRequest::Write(_),
                 ..
             }
         );
@@ -375,7 +374,7 @@ impl Store {
             Input::Gossip(gossip) => self.gossip(now, gossip, out),
             // A store asks for all source trees again when it opens.
             Input::Source(..) if !state.is_open() => {}
-            Input::Source(source, provenance) => self.kind.source(now, *source, provenance),
+            Input::Source(source) => self.kind.source(now, *source),
             Input::SlowLink(link) => self.change_link(now, link, |met| met.is_slow = true),
             Input::LimitedLink(link, paths) => {
                 self.change_link(now, link, |met| met.writable = Some(paths))

@@ -1,4 +1,4 @@
-//! The store's interface: all its inputs and outputs. `compat` has the released forms, which describe each field.
+//! The store's interface: all its inputs and outputs.
 
 pub(crate) mod attribution;
 pub(crate) mod kept_log;
@@ -22,9 +22,10 @@ use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Extra, Revision};
 
+use crate::durable::freshness::UpToDate;
 use crate::durable::image::Image;
 use crate::port::attribution::AttributionBatch;
-use crate::port::provenance::Provenance;
+use crate::port::provenance::WholeState;
 use crate::port::strong::{StrongInput, StrongOutput};
 use crate::port::work::{Work, Worked};
 use crate::request::{Caller, ErrandId, RequestId};
@@ -46,7 +47,7 @@ pub enum Input {
     },
     /// The caller no longer waits for the answer. If the request is a watch, the watch ends.
     Cancel(RequestId),
-    /// The receiver of a watch has room for more changes.
+    /// The receiver of the watch that request `id` began has room for `changes` more changes.
     Credit { id: RequestId, changes: u32 },
     /// The commit group is on disk.
     Durable { ticket: u64 },
@@ -68,7 +69,7 @@ pub enum Input {
     /// A message or link event from a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
-    Source(Box<Source>, Provenance),
+    Source(Box<Source>),
     /// The link that [`Gossip::Opened`] has just reported is slow.
     SlowLink(FeedLinkId),
     /// The neighbour at this link may write only these paths. Its events are dropped unless its grant lies within one
@@ -109,6 +110,11 @@ pub struct Source {
     pub is_replicated: bool,
     /// The revisions that are new in `tree`, the oldest first.
     pub revised: Vec<Revised>,
+    /// When the store was last up to date. `None`: the store depends on no mirror.
+    pub(crate) up_to_date: Option<UpToDate>,
+    /// The newest complete snapshots of a rule store, the oldest first. `None`: each revision of the store is a
+    /// complete snapshot.
+    pub(crate) states: Option<Vec<Arc<WholeState>>>,
 }
 
 /// A reaction of a rule store.
@@ -209,7 +215,12 @@ pub enum Output {
         attributions: AttributionBatch,
     },
     /// Write this checkpoint, then pass in [`Input::Checkpointed`].
-    Checkpoint { ticket: u64, image: Box<Image> },
+    Checkpoint {
+        /// The last commit group that the checkpoint covers.
+        ticket: u64,
+        /// The content, which the driver encodes while it writes.
+        image: Box<Image>,
+    },
     /// Delete all checkpoints except the newest, and the part of the log that precedes the newest checkpoint.
     Prune,
     /// A new tree is published: readers see it from now on.
@@ -234,6 +245,7 @@ pub enum Output {
         target: StoreAddress,
         edit: GuardedEdit,
         reason: Option<String>,
+        /// The subscribers that the change has already passed through.
         cause: Vec<SubscriberId>,
     },
     /// Send a message to a neighbour if the link has room for it. The replica sends lost messages again.
@@ -244,7 +256,7 @@ pub enum Output {
     /// trees change.
     Reads(BTreeSet<StoreName>),
     /// The newest published tree of this store, for the rules of other stores.
-    Shown(Box<Source>, Provenance),
+    Shown(Box<Source>),
     /// Execute the reaction of a rule.
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.
@@ -276,9 +288,6 @@ impl From<StrongOutput> for Output {
 #[derive(Debug, Default)]
 pub(crate) struct Outputs {
     pub(crate) list: Vec<Output>,
-    /// Whether the driver calls [`Store::handle`](crate::Store::handle). Such a driver runs no background work, and
-    /// sends no batched writes.
-    pub(crate) has_plain_driver: bool,
 }
 
 impl Outputs {

@@ -159,6 +159,8 @@ impl State {
     /// Returns the published tree as a source for rules, with an empty list of new revisions.
     pub(crate) fn published_source(&self) -> Source {
         Source {
+            up_to_date: None,
+            states: None,
             store: self.config.name.clone(),
             tree: self.published.tree.clone(),
             revision: self.published.revision,

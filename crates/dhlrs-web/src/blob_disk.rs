@@ -7,7 +7,7 @@
 //! | `upload/HASH` | the id of an own attachment that the base may lack |
 
 use dhlrs_blob::{BlobId, Outline};
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind};
 
 use crate::failure::{Failure, Result};

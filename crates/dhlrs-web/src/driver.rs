@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Waker};
 
 use dhlrs_clock::Time;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_wire::RefusalKind;
@@ -77,13 +77,12 @@ impl Driver {
             },
         );
         self.shared.with(|process| {
-            process.step(Input::Opened {
+            process.step(Input::Link(LinkInput::Opened {
                 link,
                 capability: WEB_SOCKET,
                 side,
                 medium: Medium::Network,
-            });
-            process.engine.require_seal(link);
+            }));
         });
     }
 

@@ -5,15 +5,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
 use dhlrs_bag::{Attributes, BranchBuilder, Content, Name};
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_engine::{CallId, Write};
 use dhlrs_json::FoundConflict;
 use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Extra, Page, Read, ReadRow, ReadTree, Selection, View, WriteOutcome,
-    views,
+    AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Selection, View, WriteOutcome, views,
 };
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -226,12 +225,11 @@ impl Handle {
             .await
     }
 
-    pub(crate) async fn write(&self, write: Write, extras: Vec<Extra>) -> Result<WriteOutcome> {
+    pub(crate) async fn write(&self, write: Write) -> Result<WriteOutcome> {
         let call = self.shared.begin(|call| Input::Write {
             call,
             target: self.address.clone(),
             write,
-            extras,
             cause: Vec::new(),
             timeout_ms: TIMEOUT_MS,
             principal: None,
@@ -249,7 +247,7 @@ impl Handle {
 
     pub(crate) async fn read(&self, read: Read) -> Result<Page> {
         match self.ask(AnyRequest::Read(Box::new(read))).await? {
-            AnyReply::Page(first) | AnyReply::NotedPage(first, _) => self.completed(*first).await,
+            AnyReply::Page(first) => self.completed(*first).await,
             _ => Err(Failure::unexpected()),
         }
     }
@@ -333,9 +331,7 @@ impl OldContent<Failure> for Handle {
         path: &'a Path<'static>,
     ) -> Pending<'a, Vec<FoundConflict>, Failure> {
         Box::pin(async move {
-            let rows = self
-                .view(views::CONFLICTS, path, FoundConflict::arguments())
-                .await?;
+            let rows = self.view(views::CONFLICTS, path, Attributes::new()).await?;
             FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)
         })
     }

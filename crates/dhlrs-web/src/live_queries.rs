@@ -1,7 +1,7 @@
 //! The live queries of a page. The instruction `changed` gives the page the name of a query to run again.
 
 use dhlrs_engine::CallId;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_wire::{AnyRequest, LiveSearch, Search};
 
 use crate::failure::Result;

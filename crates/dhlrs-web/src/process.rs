@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use dhlrs_blob::BlobId;
 use dhlrs_clock::Time;
-use dhlrs_engine::port::{Input, Output, Turn};
 use dhlrs_engine::{CallId, Engine};
+use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_feed::FeedId;
 use dhlrs_link::{EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;

@@ -274,8 +274,9 @@ impl WriteTarget<Failure> for Writer<'_> {
             incarnation: None,
             reason: self.call.reason.clone(),
             emitted: Vec::new(),
+            extras,
         };
-        Box::pin(self.store.write(write, extras))
+        Box::pin(self.store.write(write))
     }
 
     /// Always true: a tab retries its call when another tab takes over the replica.

@@ -7,10 +7,6 @@ use dhlrs_path::StoreName;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{Permit, Principal, PrincipalKind};
-use crate::any::AnyRequest;
-use crate::extended::{EXTRAS_MAX, Extra, WRITES_MAX};
-use crate::intent::Intent;
-use crate::lock::LockRequest;
 
 /// The maximum size in bytes of an encoded [`Attribution`]. The longest name and reason fit.
 #[doc(hidden)]
@@ -106,68 +102,33 @@ impl AttributedEvents {
     }
 }
 
-/// Writes that one member of a cluster passes to another, with the caller that it has authenticated.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct DelegatedWrites {
+/// The caller that a member of a cluster has authenticated, for the member to which it passes the caller's write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClaimedPrincipal {
     /// The kind and the name. `None`: the member itself has written.
     principal: Option<(PrincipalKind, String)>,
     /// Whether the principal may write the whole store, which checks take into account.
     writes_whole: bool,
-    writes: Delegated,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Delegated {
-    Write(
-        Box<Intent>,
-        #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")] Vec<Extra>,
-    ),
-    Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
-    Lock(Box<LockRequest>),
-}
-
-impl DelegatedWrites {
-    /// Adds the principal to a request for writes. Returns any other request as it is.
+impl ClaimedPrincipal {
     #[must_use]
-    pub fn wrap(
-        request: AnyRequest,
-        principal: Option<&Principal>,
-        store: Option<&StoreName>,
-    ) -> AnyRequest {
-        let writes = match request {
-            AnyRequest::Write { intent, extras } => Delegated::Write(intent, extras),
-            AnyRequest::Writes(intents) => Delegated::Writes(intents),
-            AnyRequest::Lock(request) => Delegated::Lock(request),
-            other => return other,
-        };
-        let writes_whole = principal
-            .zip(store)
-            .is_some_and(|(principal, store)| principal.writes_whole(store));
-        let principal = principal.map(|principal| {
-            // One more character shows the receiver that the name is cut.
-            let end = principal.name().ceil_char_boundary(NAME_BYTES_MAX + 1);
-            (principal.kind(), principal.name()[..end].to_owned())
-        });
-        AnyRequest::Delegated(Box::new(Self {
-            principal,
-            writes_whole,
-            writes,
-        }))
+    pub fn new(principal: Option<&Principal>, store: &StoreName) -> Self {
+        Self {
+            writes_whole: principal.is_some_and(|principal| principal.writes_whole(store)),
+            principal: principal.map(|principal| {
+                // One more character shows the receiver that the name is cut.
+                let end = principal.name().ceil_char_boundary(NAME_BYTES_MAX + 1);
+                (principal.kind(), principal.name()[..end].to_owned())
+            }),
+        }
     }
 
-    /// Returns the request, and its principal. Its permits say only whether it may write the whole store.
+    /// Returns the principal. Its permits say only whether it may write the whole store.
     #[must_use]
-    pub fn into_parts(self) -> (AnyRequest, Option<Principal>) {
-        let request = match self.writes {
-            Delegated::Write(intent, extras) => AnyRequest::Write { intent, extras },
-            Delegated::Writes(intents) => AnyRequest::Writes(intents),
-            Delegated::Lock(request) => AnyRequest::Lock(request),
-        };
+    pub fn into_principal(self) -> Option<Principal> {
         let permits = Vec::from_iter(self.writes_whole.then_some(Permit::UNLIMITED));
-        let principal = self
-            .principal
-            .map(|(kind, name)| Principal::new(kind, name, permits));
-        (request, principal)
+        self.principal
+            .map(|(kind, name)| Principal::new(kind, name, permits))
     }
 }

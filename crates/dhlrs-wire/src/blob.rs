@@ -1,8 +1,11 @@
 //! Requests and replies for downloading and uploading blobs.
 
 use dhlrs_blob::{BlobId, Outline, PIECE_BYTES};
-use dhlrs_codec::{as_bytes, bounded_bytes};
+use dhlrs_codec::{as_bytes, bounded_bytes, bounded_vec};
 use serde::{Deserialize, Serialize};
+
+/// The maximum number of blobs that one [`PrunedBlobs`] lists.
+pub const PRUNED_LISTED_MAX: usize = 4_096;
 
 /// A request about a blob of a store. Blob requests never change the tree, and are safe to retry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,4 +75,17 @@ pub enum BlobReply {
         /// The number of leading pieces that the process has.
         pieces: u32,
     },
+}
+
+/// The unreferenced blobs of a store. They were deleted, unless this was a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PrunedBlobs {
+    /// The number of unreferenced blobs.
+    pub blobs: u64,
+    /// The total size of the blobs, in bytes.
+    pub bytes: u64,
+    /// The first [`PRUNED_LISTED_MAX`] blobs, sorted by hash.
+    #[serde(deserialize_with = "bounded_vec::<_, _, PRUNED_LISTED_MAX>")]
+    pub listed: Vec<BlobId>,
 }

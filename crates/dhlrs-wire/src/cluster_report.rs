@@ -4,10 +4,10 @@ use dhlrs_path::NodeName;
 use serde::{Deserialize, Serialize};
 
 use crate::problem::Problem;
-use crate::report::PartPhase;
+use crate::status::PartPhase;
 use crate::text;
 
-/// The state of a group. Earlier releases report only the first three fields.
+/// The state of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterReport {
     /// The current leader. `None`: the member knows of no leader.

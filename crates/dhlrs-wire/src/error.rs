@@ -38,16 +38,6 @@ impl WireError {
         }
     }
 
-    pub(crate) fn too_large(found: usize, limit: usize) -> Self {
-        Self {
-            kind: WireErrorKind::TooLarge,
-            what: "message",
-            found,
-            limit,
-            source: None,
-        }
-    }
-
     pub(crate) fn decode(error: DecodeError, found: usize, limit: usize) -> Self {
         let kind = if found > limit {
             WireErrorKind::TooLarge

@@ -3,17 +3,111 @@
 use dhlrs_bag::{Content, Edit, GuardedEdit};
 use dhlrs_path::{Path, Pattern};
 
-use crate::extended::Extra;
+use crate::access::AdminRequest;
+use crate::backlog::BacklogAction;
+use crate::blob::BlobRequest;
+use crate::control::ControlRequest;
+use crate::drafts::DraftsRequest;
+use crate::extra::Extra;
 use crate::intent::Intent;
-use crate::read::Selection;
+use crate::read::{ReadTree, Selection};
+use crate::request::Request;
+use crate::views;
 
-/// The result of [`AnyRequest::facts`](crate::AnyRequest::facts).
+impl Request {
+    /// Returns the properties by which a process routes the request and checks the rights of its caller. `O(1)`.
+    #[must_use]
+    pub fn facts(&self) -> RequestFacts<'_> {
+        use RequestEffect::{
+            ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
+        };
+        use RequestScope::{Intents, Matching, NoPath, Selected, Subtree, WholeStore};
+        use RequestTarget::{Attachments, Process, Store};
+
+        let (target, effect, scope) = match self {
+            Self::Status { .. } | Self::Names { .. } | Self::Roster(_) => (Process, Reads, NoPath),
+            Self::Admin(request) => match **request {
+                AdminRequest::List
+                | AdminRequest::Welcome
+                | AdminRequest::Principals { .. }
+                | AdminRequest::Rights { .. }
+                | AdminRequest::UnmetLines { .. } => (Process, Reads, NoPath),
+                _ => (Process, Maintains, NoPath),
+            },
+
+            Self::OpenSession => (Store, OpensSession, NoPath),
+            Self::CloseSession { .. } => (Store, ClosesSession, NoPath),
+            Self::Write(intent) => (Store, Writes, Intents(std::slice::from_ref(intent))),
+            Self::Writes(intents) => (Store, Writes, Intents(intents)),
+            Self::Lock(lock) => (Store, Writes, Subtree(&lock.path)),
+
+            Self::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::has_only_counts(name.as_str())) => {
+                (Store, Reads, NoPath)
+            }
+            // These requests need access to the whole store. A view may ignore the path, and a node's history or a node
+            // id may refer to any path.
+            Self::History(_) => (Store, Reads, WholeStore),
+            Self::Attributions(_) => (Store, Reads, WholeStore),
+            Self::ChangeLog(_) | Self::SignedAttributions(_) => (Store, Reads, WholeStore),
+            Self::Read(read) if read.tree != ReadTree::Present => (Store, Reads, WholeStore),
+            Self::Watch(watch) if watch.node.is_some() => (Store, Reads, WholeStore),
+            Self::Read(read) => (Store, Reads, Selected(&read.selection)),
+            Self::Watch(watch) => (Store, Reads, Selected(&watch.selection)),
+            Self::Refresh { path } => (Store, Reads, Subtree(path)),
+            Self::Search(search) => (Store, Reads, Matching(&search.pattern)),
+            Self::WatchSearch(live) | Self::SearchAgain(live) => {
+                (Store, Reads, Matching(&live.search.pattern))
+            }
+            Self::IsResolved { path }
+            | Self::TimeToLive { path }
+            | Self::ExpiringPaths { path, .. } => (Store, Reads, Subtree(path)),
+            Self::Changes { path, .. } => (Store, Reads, Subtree(path)),
+            // No path check is needed, because only the caller that requested the first page can get later pages.
+            Self::NextPage(_) | Self::EndRead { .. } => (Store, Reads, NoPath),
+            Self::NextChanges(_) => (Store, Reads, NoPath),
+
+            Self::IsReplica => (Store, Reads, NoPath),
+            Self::Gap(notice) => (Store, Writes, Subtree(&notice.path)),
+            Self::Feeds { .. } => (Store, Reads, NoPath),
+            Self::Checkpoint => (Store, Reads, WholeStore),
+            Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
+                (Store, Reads, WholeStore)
+            }
+            Self::Drafts(_) => (Store, Maintains, WholeStore),
+            Self::Drain { .. } => (Store, Maintains, WholeStore),
+            Self::Backlogs { action, .. } => match action {
+                BacklogAction::Show => (Store, Reads, NoPath),
+                BacklogAction::Repair | BacklogAction::Dismiss => (Store, Repairs, WholeStore),
+            },
+            Self::Control(control) => match **control {
+                // Grants can reveal paths anywhere in the store.
+                ControlRequest::Show { .. } => (Store, Reads, WholeStore),
+                _ => (Store, Decides, WholeStore),
+            },
+
+            // A blob may be referenced from anywhere in the store.
+            Self::Blob(blob) => match **blob {
+                BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
+                    (Attachments, Uploads, WholeStore)
+                }
+                _ => (Attachments, Reads, WholeStore),
+            },
+            Self::PruneBlobs { dry_run: true } => (Attachments, Reads, WholeStore),
+            Self::PruneBlobs { dry_run: false } => (Attachments, Maintains, WholeStore),
+        };
+        RequestFacts {
+            target,
+            effect,
+            scope,
+        }
+    }
+}
+
+/// The result of [`Request::facts`].
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct RequestFacts<'a> {
     pub target: RequestTarget,
-    /// The lowest protocol level that can decode the request.
-    pub level: u16,
     pub effect: RequestEffect,
     pub(crate) scope: RequestScope<'a>,
 }
@@ -57,18 +151,10 @@ pub(crate) enum RequestScope<'a> {
     Subtree(&'a Path<'static>),
     Selected(&'a Selection),
     Matching(&'a Pattern),
-    Intents(&'a [Intent], &'a [Extra]),
+    Intents(&'a [Intent]),
 }
 
 impl<'a> RequestFacts<'a> {
-    /// The properties assumed for a request from a newer version that this build cannot decode.
-    pub const UNKNOWN: Self = Self {
-        target: RequestTarget::Store,
-        level: u16::MAX,
-        effect: RequestEffect::Writes,
-        scope: RequestScope::WholeStore,
-    };
-
     /// Whether the request modifies state, so that its outcome is unknown if no answer arrives.
     #[must_use]
     pub const fn is_write(&self) -> bool {
@@ -86,7 +172,7 @@ impl<'a> RequestFacts<'a> {
     /// Whether the request sets or removes a resolver. `O(size)`.
     #[must_use]
     pub fn writes_resolver(&self) -> bool {
-        let RequestScope::Intents(intents, _) = self.scope else {
+        let RequestScope::Intents(intents) = self.scope else {
             return false;
         };
         intents
@@ -118,13 +204,14 @@ impl<'a> RequestFacts<'a> {
             }
             RequestScope::Matching(pattern)
             | RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
-            RequestScope::Intents(intents, extras) => {
+            RequestScope::Intents(intents) => {
+                let extras = intents.iter().flat_map(|intent| &intent.extras);
                 let edits = intents.iter().flat_map(|intent| &intent.edits);
                 // Emitted events affect a custom reducer's tree, which has no path in the store.
                 let emits = intents.iter().any(|intent| !intent.emitted.is_empty());
                 edits
                     .flat_map(edit_paths)
-                    .chain(extras.iter().filter_map(extra_path))
+                    .chain(extras.filter_map(extra_path))
                     .chain(emits.then_some(Path::ROOT))
                     .collect()
             }

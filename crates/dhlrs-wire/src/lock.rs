@@ -4,7 +4,7 @@ use dhlrs_bag::{Branch, Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
-use crate::extended::Ttl;
+use crate::extra::Ttl;
 use crate::refusal::{Refusal, RefusalKind};
 use crate::text;
 

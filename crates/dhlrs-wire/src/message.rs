@@ -4,18 +4,17 @@ use dhlrs_codec::{self as codec, bounded_bytes, bounded_vec};
 use dhlrs_path::{NodeName, StoreName};
 use serde::{Deserialize, Serialize};
 
+use crate::attribution::ClaimedPrincipal;
 use crate::error::WireError;
 use crate::history::HISTORY_ROWS_MAX;
 use crate::intent::REASON_BYTES_MAX;
 use crate::refusal::Refusal;
-use crate::reply::Reply;
+use crate::reply::{Answer, Reply};
 use crate::request::Request;
+use crate::slice::SliceMessage;
 use crate::text;
 use crate::watch::Delivery;
 
-/// An unused version number: no process sends or checks it.
-#[deprecated(note = "read `LEVEL` for this build, `Links::level` of `dhlrs-link` for a peer")]
-pub const WIRE_VERSION: u8 = 1;
 /// The maximum size of an encoded message, in bytes. A message and the link header together fit in a 1 MiB frame.
 pub const MESSAGE_BYTES_MAX: usize = (1 << 20) - 1_024;
 /// Maximum number of processes that a message may pass through.
@@ -72,6 +71,8 @@ pub enum Message {
         )]
         bytes: Vec<u8>,
     },
+    /// A part of a message that carries a piece of a blob, or its acknowledgement. It is never relayed.
+    Slice(SliceMessage),
 }
 
 /// A route to a node that a neighbour can reach.
@@ -102,36 +103,54 @@ pub struct RequestMessage<R = Request> {
     pub hops: u8,
     /// The caller's remaining timeout, in ms. Each process subtracts the time that the request spent in that process.
     pub timeout_ms: u32,
+    /// The caller of a write that one member of a cluster passes to another. It counts only if the sender has the cluster's
+    /// key. `None`: the sender is the caller.
+    pub principal: Option<Box<ClaimedPrincipal>>,
     /// The body of the request.
     pub request: R,
 }
 
-impl<R> RequestMessage<R> {
-    /// Converts the body, and keeps the header.
+/// A message whose header is valid, and whose body is not, for example because a value exceeds a limit of the decoder.
+/// Only its request fails, and the link stays up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Undecodable {
+    Request { id: u64 },
+    Reply { id: u64 },
+    Deliver { id: u64 },
+}
+
+impl Undecodable {
+    /// Reads the header of a message that [`Message::decode`] has refused. `None`: the header is invalid too.
     #[must_use]
-    pub fn map<Q>(self, to: impl FnOnce(R) -> Q) -> RequestMessage<Q> {
-        let Self {
-            id,
-            source,
-            target,
-            store,
-            hops,
-            timeout_ms,
-            request,
-        } = self;
-        RequestMessage {
-            id,
-            source,
-            target,
-            store,
-            hops,
-            timeout_ms,
-            request: to(request),
+    pub fn of(bytes: &[u8]) -> Option<Self> {
+        /// The first variants of [`Message`], without their bodies.
+        #[derive(Deserialize)]
+        enum Header {
+            Announce,
+            Request(Box<RequestMessage<()>>),
+            Reply(u64),
+            Deliver(u64),
+        }
+
+        match codec::decode_head(bytes, MESSAGE_BYTES_MAX) {
+            Ok((Header::Request(head), _)) if head.hops <= HOPS_MAX => {
+                Some(Self::Request { id: head.id })
+            }
+            Ok((Header::Reply(id), _)) => Some(Self::Reply { id }),
+            Ok((Header::Deliver(id), _)) => Some(Self::Deliver { id }),
+            Ok((Header::Announce | Header::Request(_), _)) | Err(_) => None,
         }
     }
 }
 
 impl Message {
+    /// Builds the message that carries the answer to a request.
+    #[must_use]
+    pub fn answer(id: u64, answer: Answer) -> Self {
+        let result = answer.map(Box::new).map_err(Box::new);
+        Self::Reply { id, result }
+    }
+
     /// Encodes the message for the wire. `O(size)`.
     ///
     /// # Errors
@@ -163,17 +182,21 @@ impl Message {
             let (found, limit) = (request.hops.into(), HOPS_MAX.into());
             return Err(WireError::over("hops", found, limit));
         }
-        if let Request::History(history) = &request.request {
-            let (found, limit) = (history.limit.into(), HISTORY_ROWS_MAX);
-            return match found > limit {
-                true => Err(WireError::over("rows of a history", found, limit)),
-                false => Ok(()),
-            };
-        }
-        let Request::Write(intent) = &request.request else {
-            return Ok(());
+        let intents = match &request.request {
+            Request::History(history) if usize::from(history.limit) > HISTORY_ROWS_MAX => {
+                let found = history.limit.into();
+                return Err(WireError::over(
+                    "rows of a history",
+                    found,
+                    HISTORY_ROWS_MAX,
+                ));
+            }
+            Request::Write(intent) => std::slice::from_ref(&**intent),
+            Request::Writes(intents) => intents,
+            _ => return Ok(()),
         };
-        let reason_bytes = intent.reason.as_ref().map_or(0, String::len);
+        let reasons = intents.iter().filter_map(|intent| intent.reason.as_ref());
+        let reason_bytes = reasons.map(String::len).max().unwrap_or(0);
         if reason_bytes > REASON_BYTES_MAX {
             return Err(WireError::over(
                 "bytes of reason",

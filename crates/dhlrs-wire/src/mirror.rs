@@ -12,7 +12,7 @@ use crate::text;
 /// The maximum number of mirrors listed in one answer.
 pub const MIRRORS_MAX: usize = 256;
 
-/// The first part of the answer to [`ExtendedRequest::Changes`](crate::ExtendedRequest::Changes).
+/// The first part of the answer to [`Request::Changes`](crate::Request::Changes).
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChangesAnswer {

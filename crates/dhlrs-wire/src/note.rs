@@ -66,7 +66,7 @@ impl Note {
         }
     }
 
-    /// The notes in the form of the releases up to 0.1.2.
+    /// The messages of the notes, without kinds and remedies.
     #[must_use]
     pub fn messages(notes: &[Self]) -> Vec<String> {
         notes.iter().map(|note| note.message.clone()).collect()

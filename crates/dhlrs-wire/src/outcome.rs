@@ -1,5 +1,7 @@
 //! The outcome of an accepted write.
 
+use std::fmt;
+
 use dhlrs_codec::bounded_vec;
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +16,8 @@ use crate::revision::Revision;
 pub struct WriteOutcome {
     /// The revision that the write created, or the current revision if it left the tree unchanged.
     pub revision: Revision,
-    /// Whether the write has changed the tree or a TTL, or has written an event. `None`: the store or a relay runs 0.1.2
-    /// or earlier, the answer is that of a retry, or the write was saved as a draft.
+    /// Whether the write has changed the tree or a TTL, or has written an event. `None`: the answer is that of a retry
+    /// with an idempotency key, the store no longer has the answer, or the write was saved as a draft.
     pub changed: Option<bool>,
     /// The result that is kept for the retries of a write with an idempotency key: a label, a sum as JSON, or an empty
     /// string. `None`: the write has no key.
@@ -39,7 +41,7 @@ pub struct WriteOutcome {
 pub struct ReplacedBag {
     /// The path of the bag.
     pub path: String,
-    /// The number of bag nodes that were in the bag. 0: an earlier release has truncated the path, and lost the number.
+    /// The number of bag nodes that were in the bag. 0: the answer is that of a retry, and the number was not stored.
     pub nodes: u64,
 }
 
@@ -65,5 +67,19 @@ impl ReplacedBag {
     #[must_use]
     pub const fn new(path: String, nodes: u64) -> Self {
         Self { path, nodes }
+    }
+}
+
+impl fmt::Display for ReplacedBag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = &self.path;
+        match self.nodes {
+            0 => f.write_str(path),
+            1 => write!(f, "{path} was a bag: the value replaced 1 node in it"),
+            nodes => write!(
+                f,
+                "{path} was a bag: the value replaced {nodes} nodes in it"
+            ),
+        }
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The maximum number of problems of one kind that a report lists. Further problems are only counted.
 const PROBLEMS_PER_KIND_MAX: u64 = 32;
-/// The maximum number of problems in a received report. Leaves room for problem kinds added in later versions.
+/// The maximum number of problems in a received report.
 const PROBLEMS_MAX: usize = 4_096;
 /// The maximum length of a problem's message, in bytes. Longer messages are truncated.
 const PROBLEM_BYTES_MAX: usize = 512;
@@ -54,8 +54,7 @@ impl Problem {
 pub struct Problems {
     #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
     listed: Vec<Problem>,
-    /// The count per kind. This is a list rather than a map, because all unknown kinds from a later version decode as
-    /// [`ProblemKind::Other`].
+    /// The count per kind.
     #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
     counts: Vec<(ProblemKind, u64)>,
 }
@@ -85,8 +84,8 @@ impl Problems {
     }
 
     fn count(&self, kind: ProblemKind) -> u64 {
-        let of_kind = self.counts.iter().filter(|(listed, _)| *listed == kind);
-        of_kind.fold(0, |sum, (_, count)| sum.saturating_add(*count))
+        let of_kind = self.counts.iter().find(|(listed, _)| *listed == kind);
+        of_kind.map_or(0, |(_, count)| *count)
     }
 }
 
@@ -110,7 +109,7 @@ impl Extend<Problem> for Problems {
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $variant:ident, $name:literal, $remedy:literal;)*) => {
-        /// The kind of a [`Problem`]. Kinds are encoded by name, so adding a kind needs no new protocol level.
+        /// The kind of a [`Problem`]. It is encoded by name, which is also its form in JSON.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum ProblemKind {
             $($(#[$doc])* $variant,)*
@@ -266,8 +265,6 @@ kinds! {
     RightsDiffer, "rights_differ", "compare `dhlrs access list` at both members, and run `dhlrs access push` at the member whose list is correct";
     /// The key of the peer at a `--connect` URL has changed.
     KeyChanged, "key_changed", "add ?key=KEY with the right key to the URL, and restart this node";
-    /// A link between machines is not encrypted.
-    LinkInClear, "link_in_clear", "upgrade the peer, or use wss://; --require-encryption refuses such links";
     /// A neighbour with read-only access to a replicated store has changes that this node refuses.
     EventsRefused, "events_refused", "give the peer's key write access with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
     /// A neighbour has a replica of a replicated store, but lacks access to the whole store.
@@ -307,9 +304,6 @@ kinds! {
     /// The cluster stores actors of a type that no member hosts.
     ActorsUnhosted, "actors_unhosted",
         "start a member that hosts this type; if it was renamed, give it #[actor(name = \"OLD\")]; if it is obsolete, remove that path";
-    /// A later version reports a kind that this version does not know.
-    Other, "other",
-        "upgrade this program";
 }
 
 impl Serialize for ProblemKind {
@@ -321,10 +315,7 @@ impl Serialize for ProblemKind {
 impl<'de> Deserialize<'de> for ProblemKind {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let name = <&str>::deserialize(from)?;
-        Ok(Self::ALL
-            .iter()
-            .copied()
-            .find(|kind| kind.name() == name)
-            .unwrap_or(Self::Other))
+        let kind = Self::ALL.iter().copied().find(|kind| kind.name() == name);
+        kind.ok_or_else(|| serde::de::Error::custom("unknown kind of problem"))
     }
 }

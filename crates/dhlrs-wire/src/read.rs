@@ -5,6 +5,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use serde::{Deserialize, Serialize};
 
+use crate::note::{NOTES_MAX, Note};
 use crate::revision::Revision;
 use crate::text;
 
@@ -78,6 +79,9 @@ pub struct Page {
     pub rows: Vec<ReadRow>,
     /// The cursor for the next page. `None` on the last page, which ends the read.
     pub next: Option<PageCursor>,
+    /// Likely mistakes in the read. Only the first page has any.
+    #[serde(deserialize_with = "dhlrs_codec::bounded_vec::<_, _, NOTES_MAX>")]
+    pub notes: Vec<Note>,
 }
 
 /// One node of a page.

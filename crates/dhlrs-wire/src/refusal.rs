@@ -1,17 +1,18 @@
 //! Refusals: the only error type that is sent between processes.
 
 use std::error::Error;
-use std::fmt;
+use std::fmt::{self, Display};
 
+use dhlrs_codec::bounded_string;
 use serde::{Deserialize, Serialize};
 
-use crate::released_words::refusals::RefusalCause;
 use crate::revision::Revision;
 
 /// The maximum length of a refusal's message, in bytes. Longer messages are truncated.
 pub const REFUSAL_BYTES_MAX: usize = 1_024;
 
 /// The kind of a [`Refusal`]. Each kind calls for a different remedy from the caller.
+// Sessions store the position of a variant, so add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RefusalKind {
@@ -73,7 +74,7 @@ pub enum RefusalKind {
     Loop,
     /// The process is overloaded. Wait, then retry. The request had no effect.
     Overloaded,
-    /// The peer's version does not support this request.
+    /// The store or the process does not support this request.
     Unsupported,
     /// The memory of the node or the disks of a cluster have room only for removals. Or a replicated store has reached
     /// its feed limit, and this process has no feed there yet. The message has the remedy.
@@ -131,23 +132,46 @@ impl RefusalKind {
     }
 }
 
+/// A cause that is more specific than the [`RefusalKind`].
+// Sessions store the position of a variant, so add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RefusalCause {
+    /// The bag node is missing, and no resolver is bound to its path.
+    NoNode,
+    /// The process has no view of this name.
+    NoReducer,
+    NoRoot,
+    NotReplicated,
+    /// The root-key node does not write until its control log is adopted.
+    AwaitsAdoption,
+    /// A process on the route cannot decode the message.
+    CannotDecode,
+    /// The write would replace a non-empty bag, but is not allowed to do so.
+    BagWithNodes,
+    ReadOnlyCopy,
+    AddToFloat,
+    AddToText,
+    AddUnderPolicy,
+    /// A changed record fails a check of the store.
+    FailedCheck,
+}
+
 /// Why a request was refused. A refusal from another process carries no underlying source error.
-#[derive(Clone, Debug, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     kind: RefusalKind,
+    /// Begins with `edit N: ` if `edit` is set.
+    #[serde(deserialize_with = "bounded_string::<_, REFUSAL_BYTES_MAX>")]
     message: String,
     outcome_unknown: bool,
-    // The message states the cause and the edit too, because only the message is encoded.
-    #[serde(skip)]
-    pub(crate) cause: Option<RefusalCause>,
-    #[serde(skip)]
-    pub(crate) edit: Option<u16>,
+    cause: Option<RefusalCause>,
+    edit: Option<u16>,
 }
 
 impl Refusal {
     /// Creates a refusal for a request that had no effect. A long message is truncated to [`REFUSAL_BYTES_MAX`].
     #[must_use]
-    pub fn new(kind: RefusalKind, message: impl fmt::Display) -> Self {
+    pub fn new(kind: RefusalKind, message: impl Display) -> Self {
         let mut message = message.to_string();
         if message.len() > REFUSAL_BYTES_MAX {
             let end = message.floor_char_boundary(REFUSAL_BYTES_MAX);
@@ -200,15 +224,97 @@ impl Refusal {
     }
 }
 
-impl PartialEq for Refusal {
-    fn eq(&self, other: &Self) -> bool {
-        self.kind == other.kind
-            && self.message == other.message
-            && self.outcome_unknown == other.outcome_unknown
+#[doc(hidden)]
+impl Refusal {
+    /// Adds the index, counted from 0, of the transaction's refused edit.
+    #[must_use]
+    pub fn of_edit(self, index: usize) -> Self {
+        Self {
+            edit: index.try_into().ok(),
+            ..Self::new(self.kind, format_args!("edit {index}: {self}")).with_cause(self.cause)
+        }
+    }
+
+    /// The inverse of [`of_edit`](Self::of_edit).
+    #[must_use]
+    pub fn without_edit(&self) -> Self {
+        let prefix = self.edit.map(|index| format!("edit {index}: "));
+        let reason = prefix.and_then(|prefix| self.message.strip_prefix(&prefix));
+        Self::new(self.kind, reason.unwrap_or(&self.message)).with_cause(self.cause)
+    }
+
+    #[must_use]
+    pub fn with_cause(mut self, cause: impl Into<Option<RefusalCause>>) -> Self {
+        self.cause = cause.into();
+        self
+    }
+
+    /// The kind is `Invalid`, because callers repeat a write after `PreconditionFailed`.
+    #[must_use]
+    pub fn failed_check(
+        record: impl Display,
+        check: impl Display,
+        mismatch: Option<String>,
+    ) -> Self {
+        let why = mismatch.map(|why| format!(": {why}")).unwrap_or_default();
+        Self::new(
+            RefusalKind::Invalid,
+            format_args!("{record} fails the check `{check}`{why}"),
+        )
+        .with_cause(RefusalCause::FailedCheck)
+    }
+
+    #[must_use]
+    pub fn no_node(path: impl Display) -> Self {
+        Self::new(
+            RefusalKind::Missing,
+            format_args!("there is no node {path}"),
+        )
+        .with_cause(RefusalCause::NoNode)
+    }
+
+    #[must_use]
+    pub fn no_reducer(name: impl Display, present: &[&str]) -> Self {
+        let message = format!("no reducer {name} here; there are: {}", present.join(", "));
+        Self::new(RefusalKind::Unsupported, message).with_cause(RefusalCause::NoReducer)
+    }
+
+    /// Returns the refusal for a request that needs a root key, sent to a store that has none.
+    #[must_use]
+    pub fn no_root() -> Self {
+        let message = format!(
+            "the store has no root, so every connected node can write to it: export it into a replicated store with a root key"
+        );
+        Self::new(RefusalKind::Unsupported, message).with_cause(RefusalCause::NoRoot)
+    }
+
+    /// The refusal of a message whose header is valid, and whose body is not.
+    #[must_use]
+    pub fn cannot_decode(node: impl Display, what: &str, why: impl Display) -> Self {
+        let message = format!("{node} cannot decode {what}: {why}");
+        Self::new(RefusalKind::Unsupported, message).with_cause(RefusalCause::CannotDecode)
+    }
+
+    #[must_use]
+    pub fn bag_with_nodes(path: impl Display) -> Self {
+        Self::new(
+            RefusalKind::PreconditionFailed,
+            format_args!("{path} is a bag with nodes in it"),
+        )
+        .with_cause(RefusalCause::BagWithNodes)
+    }
+
+    #[must_use]
+    pub fn read_only_copy(store: impl Display) -> Self {
+        Self::new(
+            RefusalKind::NotGranted,
+            format_args!("{store} is a copy that this node may only read"),
+        )
+        .with_cause(RefusalCause::ReadOnlyCopy)
     }
 }
 
-impl fmt::Display for Refusal {
+impl Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }

@@ -1,17 +1,30 @@
 //! Replies to requests.
 
 use dhlrs_bag::NodeId;
+use dhlrs_codec::bounded_vec;
 use serde::{Deserialize, Serialize};
 
-use crate::blob::BlobReply;
+use crate::access::AdminReply;
+use crate::attribution::{Attribution, SignedAttribution};
+use crate::backlog::{BACKLOGS_MAX, BacklogAction, BacklogReport};
+use crate::blob::{BlobReply, PrunedBlobs};
+use crate::change_log::ChangeLogPage;
 use crate::control::ControlStatus;
 use crate::drafts::Drafts;
 use crate::feeds::FeedsStatus;
-use crate::history::HistoryPage;
-use crate::intent::Written;
+use crate::history::{HISTORY_ROWS_MAX, HistoryPage};
+use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
+use crate::outcome::WriteOutcome;
 use crate::read::Page;
+use crate::refusal::Refusal;
+use crate::request::WRITES_MAX;
 use crate::revision::Revision;
-use crate::status::{Status, TopicStatus};
+use crate::roster::{KnownName, KnownReplica, NAMES_MAX, ROSTER_ROWS_MAX};
+use crate::search::Searched;
+use crate::status::Status;
+
+/// The answer to a request: a reply or a refusal.
+pub type Answer = Result<Reply, Refusal>;
 
 /// The answer to a [`Request`](crate::Request) that was not refused.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,7 +35,7 @@ pub enum Reply {
         session: [u8; 16],
     },
     /// The change is on disk, or there was nothing to change.
-    Written(Written),
+    Written(WriteOutcome),
     /// A page of a read.
     Page(Box<Page>),
     /// The watch is active: every revision starting at `from` is delivered.
@@ -46,6 +59,66 @@ pub enum Reply {
     Blob(Box<BlobReply>),
     /// The state of the control log.
     Control(Box<ControlStatus>),
-    /// The topics that the process uses.
-    Topics(Vec<TopicStatus>),
+    /// The blobs that were deleted.
+    PrunedBlobs(PrunedBlobs),
+    /// The names that the process knows, at most [`NAMES_MAX`].
+    Names(#[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")] Vec<KnownName>),
+    /// The changes for a mirror.
+    Changes(Box<ChangesAnswer>),
+    /// A further page of changes for a mirror.
+    ChangesPage(ChangesPage),
+    /// The source cannot serve mirrors yet. Unlike a refusal, this reply lets a mirror detect a cycle of mirrors.
+    NoChangesYet {
+        /// The human-readable reason.
+        why: String,
+        /// Whether the source lacks the revision that the mirror sent in its request.
+        is_behind: bool,
+        /// The addresses of the mirrors upstream, including the source itself if it is a mirror. At most
+        /// [`MIRRORS_MAX`] entries.
+        #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
+        mirrors: Vec<String>,
+    },
+    /// The outcome of each write of a [`Request::Writes`](crate::Request::Writes), in request order.
+    Outcomes(
+        #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
+        Vec<Result<WriteOutcome, Refusal>>,
+    ),
+    /// Whether a read of the path runs a resolver.
+    IsResolved(bool),
+    Searched(Box<Searched>),
+    Admin(Box<AdminReply>),
+    /// The remaining TTL in ms. `None`: the bag node does not expire.
+    TimeToLive(Option<u64>),
+    /// The paths of the expiring bag nodes, one per line.
+    ExpiringPaths(String),
+    /// The forwards and publications that the request has acted on.
+    Backlogs(#[serde(deserialize_with = "bounded_vec::<_, _, BACKLOGS_MAX>")] Vec<BacklogReport>),
+    /// One attribution per requested event, in request order.
+    Attributions(
+        #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")] Vec<Attribution>,
+    ),
+    Roster(#[serde(deserialize_with = "bounded_vec::<_, _, ROSTER_ROWS_MAX>")] Vec<KnownReplica>),
+    IsReplica(bool),
+    /// The action that an admin has marked a gap for. `None`: it is not marked.
+    Gap(Option<BacklogAction>),
+    ChangeLog(Box<ChangeLogPage>),
+    /// The attributions of each author, the oldest first. `None`: the replica does not share its principals.
+    SignedAttributions(Option<Vec<SignedAttribution>>),
+}
+
+impl Reply {
+    /// Drops the notes and the lists of replaced bags, so that the reply fits in a message. Returns whether it had any.
+    pub fn drop_details(&mut self) -> bool {
+        let of_write = |outcome: &mut WriteOutcome| {
+            outcome.notes.drain(..).count() + outcome.replaced.drain(..).count()
+        };
+        let dropped = match self {
+            Self::Written(outcome) => of_write(outcome),
+            Self::Outcomes(outcomes) => outcomes.iter_mut().flatten().map(of_write).sum(),
+            Self::Page(page) => page.notes.drain(..).count(),
+            Self::Searched(searched) => searched.notes.drain(..).count(),
+            _ => 0,
+        };
+        dropped > 0
+    }
 }

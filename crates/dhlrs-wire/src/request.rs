@@ -1,17 +1,30 @@
 //! Requests to a process or to one of its stores.
 
+use dhlrs_codec::bounded_vec;
 use dhlrs_feed::FeedId;
+use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
+use crate::access::AdminRequest;
+use crate::attribution::AttributionsWanted;
+use crate::backlog::BacklogAction;
 use crate::blob::BlobRequest;
+use crate::change_log::ChangeLogRequest;
 use crate::control::ControlRequest;
 use crate::drafts::DraftsRequest;
-use crate::history::HistoryRequest;
+use crate::history::{HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest};
 use crate::intent::Intent;
+use crate::lock::LockRequest;
 use crate::read::{PageCursor, Read};
+use crate::revision::Revision;
+use crate::roster::NAMES_MAX;
+use crate::search::{LiveSearch, Search};
 use crate::text;
 use crate::watch::Watch;
+
+/// The maximum number of writes in one [`Request::Writes`]. Chosen so that even the longest refusals fit in one message.
+pub const WRITES_MAX: usize = 64;
 
 /// One request. Writes go through a session, so that each is applied exactly once and in order. Reads need no session.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -43,8 +56,11 @@ pub enum Request {
     },
     /// Opens a stream of changes.
     Watch(Box<Watch>),
-    /// Asks for the status of the process.
-    Status,
+    /// Asks for the status of the process. Answered by [`Reply::Status`](crate::Reply::Status).
+    Status {
+        /// Whether to list problems, backlogs and indexes. Finding them can be slow in a large store.
+        is_detailed: bool,
+    },
     /// Asks for the state of each feed on a replica. Answered by [`Reply::Feeds`](crate::Reply::Feeds).
     Feeds {
         /// The pagination cursor: the last feed of the previous page.
@@ -71,6 +87,94 @@ pub enum Request {
     },
     /// Finds, downloads or uploads a blob of the store. Answered by [`Reply::Blob`](crate::Reply::Blob).
     Blob(Box<BlobRequest>),
-    /// Asks for the broker topics that the process uses. Answered by [`Reply::Topics`](crate::Reply::Topics).
-    Topics,
+    /// Deletes a store's unreferenced blobs at the process that receives the request. Answered by
+    /// [`Reply::PrunedBlobs`](crate::Reply::PrunedBlobs).
+    PruneBlobs {
+        /// Whether to list the blobs without deleting them.
+        dry_run: bool,
+    },
+    /// Asks a process for the node names of the peers that connected with these keys. Answered by
+    /// [`Reply::Names`](crate::Reply::Names).
+    Names {
+        /// At most [`NAMES_MAX`] keys.
+        #[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")]
+        keys: Vec<PublicKey>,
+    },
+    /// A mirror's long poll for changes. If no later revision touches the path, the source waits up to 2 s for such a
+    /// revision. Answered by [`Reply::Changes`](crate::Reply::Changes) or [`Reply::NoChangesYet`](crate::Reply::NoChangesYet).
+    Changes {
+        /// The path of the mirrored subtree. It consists only of labels.
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// The revision that the mirror has. `None`: the mirror requests a full copy.
+        since: Option<Revision>,
+    },
+    /// Asks for the next page of the answer to `Changes`. Answered by [`Reply::ChangesPage`](crate::Reply::ChangesPage).
+    NextChanges(PageCursor),
+    /// A batch of writes, in the order of their counters. Each write is validated separately. Answered
+    /// by [`Reply::Outcomes`](crate::Reply::Outcomes). A refusal of the request applies to all writes.
+    Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
+    /// Asks a member of a strong store to give up leadership and its vote.
+    Drain {
+        /// `true` starts a drain, and `false` ends it.
+        is_wanted: bool,
+    },
+    /// Asks whether a read of this path runs a resolver. A resolved value is updated only when it is read, so a watch
+    /// alone would miss changes.
+    IsResolved {
+        #[serde(with = "text")]
+        path: Path<'static>,
+    },
+    /// Asks for the records that match a query. Answered by [`Reply::Searched`](crate::Reply::Searched).
+    Search(Box<Search>),
+    /// Reads or changes the rights or the stores of a neighbour. It is never relayed.
+    Admin(Box<AdminRequest>),
+    /// Asks for the remaining TTL of a bag node.
+    TimeToLive {
+        #[serde(with = "text")]
+        path: Path<'static>,
+    },
+    /// Asks which bag nodes have a TTL, among the node at a path, its descendants and its ancestors.
+    ExpiringPaths {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// Whether to list only the deadlines that running processes renew.
+        only_held: bool,
+    },
+    /// Shows the backlogs of a store's forwards and publications, or acts on their gaps.
+    Backlogs {
+        action: BacklogAction,
+        /// The target whose backlog is selected, as shown in a report. With `None`, `Show` lists all backlogs. With
+        /// `None`, other actions apply to the backlogs that have a gap, or to the store's only backlog.
+        target: Option<String>,
+    },
+    /// Opens a stream that delivers at most one [`LiveSearch::NOTICE`] after each [`SearchAgain`](Self::SearchAgain).
+    WatchSearch(Box<LiveSearch>),
+    /// Runs the search of a [`WatchSearch`](Self::WatchSearch). If that stream is not open, the request is refused as
+    /// `Missing`.
+    SearchAgain(Box<LiveSearch>),
+    /// Asks a replica who made these events (the principals), and which reasons the writers gave.
+    Attributions(
+        #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")] Vec<HistoryCursor>,
+    ),
+    /// Waits for a lock, without a session. Answered by [`Reply::Written`](crate::Reply::Written), whose revision is the
+    /// fencing token.
+    Lock(Box<LockRequest>),
+    /// Asks a process for the roster of one of its stores.
+    Roster(#[serde(with = "text")] dhlrs_path::StoreName),
+    /// Asks a store whether it is replicated.
+    IsReplica,
+    /// Reports a gap, or its end, to the target of a forward.
+    Gap(Box<crate::GapNotice>),
+    /// Asks a store that is not replicated for its history.
+    ChangeLog(Box<ChangeLogRequest>),
+    /// Asks a replica for the principals that the authors of events have signed.
+    SignedAttributions(AttributionsWanted),
+}
+
+impl Request {
+    #[must_use]
+    pub fn write(intent: Intent) -> Self {
+        Self::Write(Box::new(intent))
+    }
 }

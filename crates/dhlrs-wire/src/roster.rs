@@ -10,6 +10,21 @@ use crate::text;
 /// answer.
 pub const ROSTER_ROWS_MAX: usize = 4_096;
 
+/// The maximum number of keys in one [`Request::Names`](crate::Request::Names). Also the maximum number of node names that a
+/// process remembers.
+pub const NAMES_MAX: usize = 4_096;
+
+/// The name under which a key last connected.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownName {
+    /// The key.
+    pub key: PublicKey,
+    /// The name.
+    #[serde(with = "text")]
+    pub node: NodeName,
+}
+
 /// A replica at another node.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +45,7 @@ pub struct LastContact {
     pub node: NodeName,
     /// The time of the contact in ms since 1970, by the clock of the node that keeps the roster.
     pub wall_ms: u64,
-    /// The protocol [level](crate::LEVEL) of the replica's program.
+    /// The protocol version of the replica's program. An older one than this node's is that of a contact before an upgrade.
     pub level: u16,
     pub state: ContactState,
 }
@@ -70,14 +85,15 @@ impl KnownReplica {
 }
 
 impl LastContact {
-    /// Returns the replica's dhlrs version, as far as it can be inferred from the protocol level.
+    /// Returns the replica's dhlrs version, as far as it can be inferred from the protocol version.
     #[must_use]
     pub fn version(&self) -> String {
         let release = match self.level {
             ..5 => "0.1.0",
             5 => "0.1.1",
             6 => "0.1.2",
-            crate::LEVEL => env!("CARGO_PKG_VERSION"),
+            7 => "0.1.3",
+            8 => "0.2",
             _ => "unknown",
         };
         format!("{release} (level {})", self.level)

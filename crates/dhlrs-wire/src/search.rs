@@ -39,8 +39,7 @@ pub struct Search {
 
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(bound(deserialize = "N: Deserialize<'de>"))]
-pub struct Searched<N = Note> {
+pub struct Searched {
     /// The first page of results. Each record is a row at depth 0 with the record's path, followed by rows for its
     /// descendants. Fetch further pages as for a read.
     pub page: Page,
@@ -48,22 +47,10 @@ pub struct Searched<N = Note> {
     /// The cursor for continuing the search. `None`: no further record matches.
     pub after: Option<String>,
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
-    pub notes: Vec<N>,
+    pub notes: Vec<Note>,
     /// The records as `{"path","label","value"}`, separated by commas. Either this or `page` is empty.
     #[serde(skip)]
     pub json_rows: Vec<u8>,
-}
-
-impl<N> Searched<N> {
-    pub(crate) fn map_notes<M>(self, convert: impl FnMut(N) -> M) -> Searched<M> {
-        Searched {
-            page: self.page,
-            json_rows: self.json_rows,
-            count: self.count,
-            after: self.after,
-            notes: self.notes.into_iter().map(convert).collect(),
-        }
-    }
 }
 
 /// A live search, whose caller is notified when the result may have changed.
@@ -87,7 +74,6 @@ impl LiveSearch {
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexReport {
-    pub store: String,
     pub pattern: String,
     pub field: String,
     pub records: u64,

@@ -5,9 +5,8 @@ use dhlrs_codec::{as_bytes, bounded_bytes};
 use serde::{Deserialize, Serialize};
 
 use crate::blob::{BlobReply, BlobRequest};
-use crate::envelope::Envelope;
+
 use crate::message::Message;
-use crate::opaque::{FIRST_VARIANT, decode_variant, encode_variant};
 use crate::reply::Reply;
 use crate::request::Request;
 
@@ -18,8 +17,7 @@ const HEAD_BYTES_MAX: usize = 4 << 10;
 #[doc(hidden)]
 pub type PieceKey = [u8; 16];
 
-/// A message between two neighbours that support [`THIN_LEVEL`](crate::THIN_LEVEL). It is never relayed. Its variants
-/// are numbered from 64, after the variants of [`Message`].
+/// The content of a [`Message::Slice`].
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SliceMessage {
@@ -44,35 +42,20 @@ pub enum SliceMessage {
     Held(Option<usize>),
 }
 
-impl SliceMessage {
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        // Cannot fail: a piece is a quarter of the largest message.
-        encode_variant(self).unwrap_or_default()
-    }
-
-    /// Decodes a slice message. Returns `None` if the bytes are invalid or encode another type of message.
-    #[must_use]
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
-        bytes.first().filter(|kind| **kind >= FIRST_VARIANT)?;
-        decode_variant(bytes.to_vec())
-    }
-}
-
-impl Envelope {
+impl Message {
     /// Returns the size of the blob piece at the end of the encoded message, or `None` if the message carries no piece.
     #[must_use]
     pub fn piece_bytes(&self) -> Option<usize> {
         match self {
-            Self::Plain(Message::Request(message))
+            Self::Request(message)
                 if let Request::Blob(request) = &message.request
                     && let BlobRequest::Put { bytes, .. } = &**request =>
             {
                 Some(bytes.len())
             }
-            Self::Plain(Message::Reply {
+            Self::Reply {
                 result: Ok(reply), ..
-            }) if let Reply::Blob(reply) = &**reply
+            } if let Reply::Blob(reply) = &**reply
                 && let BlobReply::Piece(bytes) | BlobReply::Deflated(bytes) = &**reply =>
             {
                 Some(bytes.len())

@@ -1,10 +1,18 @@
-//! The status that a process reports.
+//! The status that a process reports: the phase of each component, and all current problems.
+//!
+//! The `state` fields are text for people. Code uses the phases.
 
+use dhlrs_bag::Timestamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress};
 use serde::{Deserialize, Serialize};
 
+use crate::access::Principal;
+use crate::backlog::BacklogReport;
+use crate::cluster_report::ClusterReport;
+use crate::problem::{Problem, ProblemKind, Problems};
 use crate::revision::Revision;
+use crate::search::IndexReport;
 use crate::text;
 
 /// The state of one process.
@@ -17,6 +25,10 @@ pub struct Status {
     pub key: PublicKey,
     /// The program's version.
     pub version: String,
+    /// The version of the protocol between nodes.
+    pub protocol: u16,
+    /// The commit from which the program was built, if known.
+    pub commit: Option<String>,
     /// The URLs at which the process listens.
     pub listen: Vec<String>,
     /// The URL schemes of the process's transports.
@@ -29,6 +41,48 @@ pub struct Status {
     pub routes: Vec<RouteStatus>,
     /// The number of incoming frames refused for any reason since startup.
     pub refused_frames: u64,
+    /// The broker topics that the stores use.
+    pub topics: Vec<TopicStatus>,
+    /// The problems of all components. Empty unless the request asks for details.
+    pub problems: Problems,
+    /// The radio airtime usage. `None`: the process has no radio.
+    pub airtime: Option<AirtimeReport>,
+    /// The size in bytes of the files that are kept only as history. `None`: the node keeps no history.
+    pub history_bytes: Option<u64>,
+    /// The maximum number of links.
+    pub links_max: u64,
+    /// The maximum number of event streams. `None`: the node serves no HTTP.
+    pub streams_max: Option<u64>,
+    /// The principals that have rights without a line in the access file. Only an admin may learn them, so the requesting
+    /// process fills in this field.
+    #[serde(skip)]
+    pub trusted: Vec<Principal>,
+}
+
+impl Status {
+    /// Size in bytes of the messages that wait for the radio.
+    #[must_use]
+    pub fn radio_waiting_bytes(&self) -> u64 {
+        let slow = self.peers.iter().filter(|peer| peer.traffic.is_slow);
+        slow.fold(0, |sum, peer| {
+            sum.saturating_add(peer.traffic.waiting_bytes)
+        })
+    }
+}
+
+/// The state of a store, forward, topic or link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PartPhase {
+    /// The component is starting. For example, a store is reading its log.
+    #[default]
+    Starting,
+    /// The component is running, although it may still have problems.
+    Running,
+    /// The component is waiting for another process, such as a target, a broker or a leader.
+    Waiting,
+    /// A fault has stopped the component. For example, a store is fenced.
+    Stopped,
 }
 
 /// The state of one store.
@@ -54,6 +108,22 @@ pub struct StoreStatus {
     pub watches: u64,
     /// The forwards whose source is this store.
     pub forwards: Vec<ForwardStatus>,
+    /// The phase of the store itself.
+    pub phase: PartPhase,
+    /// The state of the Raft group. `None`: the store is not strong, or its member has not reported yet.
+    pub cluster: Option<ClusterReport>,
+    /// The backlog of each forward, and then of each publication. Empty unless the request asks for details.
+    pub backlogs: Vec<BacklogReport>,
+    /// The indexes of the store. Empty unless the request asks for details.
+    pub indexes: Vec<IndexReport>,
+}
+
+impl StoreStatus {
+    /// Whether the store serves all requests of its kind.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.phase == PartPhase::Running
+    }
 }
 
 /// The state of one durable forward.
@@ -70,6 +140,8 @@ pub struct ForwardStatus {
     pub refused: u64,
     /// `running`, or the reason why the forward is not running.
     pub state: String,
+    /// The phase of the forward.
+    pub phase: PartPhase,
 }
 
 /// The state of one topic that a store uses.
@@ -91,6 +163,35 @@ pub struct TopicStatus {
     pub waiting: u64,
     /// The number of commands refused since startup.
     pub refused: u64,
+    /// The phase of publishing or consuming.
+    pub phase: PartPhase,
+    /// The counts of a subscription to an MQTT broker. `None`: the topic is of another kind.
+    pub counts: Option<MessageCounts>,
+}
+
+impl TopicStatus {
+    /// Returns the problem that this topic has, if any.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn problem(&self) -> Option<Problem> {
+        let kind = match self.phase {
+            PartPhase::Starting | PartPhase::Running => return None,
+            PartPhase::Waiting => ProblemKind::TopicWaiting,
+            PartPhase::Stopped => ProblemKind::TopicStopped,
+        };
+        Some(Problem::new(kind, format!("{}: {}", self.url, self.state)).in_store(&self.store))
+    }
+}
+
+/// The messages of a subscription since the start of the node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageCounts {
+    /// The number of messages received.
+    pub messages: u64,
+    /// The number of messages that the broker has sent again.
+    pub repeats: u64,
+    /// When the last message arrived that was not a retained replay. `None`: none has.
+    pub last: Option<Timestamp>,
 }
 
 /// The state of one link.
@@ -105,6 +206,38 @@ pub struct PeerStatus {
     pub state: String,
     /// The number of messages sent and not yet acknowledged.
     pub in_flight: u64,
+    /// `Running` if the peer is connected, and `Waiting` while its session waits for a connection.
+    pub phase: PartPhase,
+    /// The traffic with the peer.
+    pub traffic: LineReport,
+}
+
+/// The traffic with one neighbour, since the start of their link session.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineReport {
+    /// Whether the connection is a radio.
+    pub is_slow: bool,
+    /// Size in bytes of the messages that the neighbour has acknowledged.
+    pub sent_bytes: u64,
+    /// Size in bytes of the messages that have arrived.
+    pub received_bytes: u64,
+    /// Size in bytes of the messages that are queued for the link. A replica queues its backlog only a window at a
+    /// time.
+    pub waiting_bytes: u64,
+    /// The number of bytes received so far of an incomplete blob piece.
+    pub piece_bytes: u64,
+    /// A counter that increases whenever the transfer of a long message or a blob piece makes progress. Beacons and
+    /// pings do not increase it.
+    pub advances: u64,
+}
+
+/// The bytes that a process sends by radio.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AirtimeReport {
+    /// The number of bytes sent in the last hour.
+    pub used_bytes: u64,
+    /// The maximum number of bytes that may be sent in any hour. `None`: there is no budget.
+    pub budget_bytes: Option<u64>,
 }
 
 /// The route to one node.

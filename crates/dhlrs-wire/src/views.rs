@@ -36,11 +36,6 @@ pub const REACTIONS: &str = "dhlrs:reactions";
 pub const STORE_ARGUMENT: &str = "store";
 /// The argument that contains a consistency token, as bytes.
 pub const TOKEN_ARGUMENT: &str = "token";
-/// If this argument is present with any value, [`CONFLICTS`] includes conflicts of the kind `removed`. This is opt-in
-/// because releases up to 47a1107 fail on unknown kinds.
-pub const REMOVED_ARGUMENT: &str = "removed";
-/// If this argument is present with any value, [`CONFLICTS`] includes removed records and the kind `duplicate`.
-pub const RECORDS_ARGUMENT: &str = "records";
 /// The number of a conflict in [`CONFLICTS`]. Several removed records can have one path.
 pub const ENTRY: &str = "entry";
 /// Marks a child of [`CONFLICTS`] whose bytes are the next part of an encoded record.

@@ -149,8 +149,8 @@ pub use dhlrs_node::{
 };
 #[doc(hidden)]
 pub use dhlrs_node::{
-    FileChange, FileWatch, Follower, MemoryLimit, default_memory_limit, join_with, joined_name,
-    lost_by_push, rights_differ,
+    FileChange, FileWatch, Follower, MemoryLimit, PROTOCOL_VERSION, default_memory_limit,
+    join_with, joined_name, lost_by_push, rights_differ,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;
@@ -160,7 +160,7 @@ pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
     BacklogReport, ChangePosition, HistoryBound, Incarnation, LoggedChange, MissingHistory, Note,
     NoteKind, ReadRow, Refusal, RefusalKind, ReplacedBag, Revision, RevisionFrom, Selection,
-    Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome, Written,
+    Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome,
 };
 
 pub mod builders;

@@ -1,4 +1,4 @@
-//! Numbers the items that earlier releases would have labelled 0, 1, 2 …, so that existing programs can still use paths
+//! Numbers the items of a list whose labels are not 0, 1, 2 …, so that programs can use paths
 //! such as `list.1`.
 //!
 //! The attribute [`NUMBERS`] of a list is `true`, or lists the numbers of removed items in ascending order. The

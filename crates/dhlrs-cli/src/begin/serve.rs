@@ -406,6 +406,5 @@ fn with_transports(
 ) -> Result<NodeBuilder, Failure> {
     Ok(with_brokers(builder, args)?
         .web_socket(files.web_socket.clone())
-        .links_max(files.capacity.links)
-        .require_encryption(args.require_encryption))
+        .links_max(files.capacity.links))
 }

@@ -1,7 +1,7 @@
 //! Fetches the status of reachable nodes.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{NodeReport, RefusalKind, Status};
+use dhlrs_wire::{RefusalKind, Status};
 use tokio::time::timeout;
 
 use crate::client::Client;
@@ -23,18 +23,10 @@ pub(crate) async fn status_of(client: &Client, node: NodeName) -> Result<Status,
     in_time(client, &node, client.node().status_of(Some(&node))).await
 }
 
-/// Fetches a node's status, including the state of its components and its problems. Waits at most `--timeout`.
-pub(crate) async fn report_of(
-    client: &Client,
-    node: NodeName,
-    with_problems: bool,
-) -> Result<NodeReport, Failure> {
-    in_time(
-        client,
-        &node,
-        dhlrs::NodeHandle::from(client.node()).report_of(Some(&node), with_problems),
-    )
-    .await
+/// Like [`status_of`], with the node's problems, backlogs and indexes.
+pub(crate) async fn report_of(client: &Client, node: NodeName) -> Result<Status, Failure> {
+    let handle = dhlrs::NodeHandle::from(client.node());
+    in_time(client, &node, handle.report_of(Some(&node), true)).await
 }
 
 async fn in_time<T>(

@@ -48,8 +48,8 @@ pub struct ClientArgs {
     /// Reads the credentials for the broker in --via from this TOML file
     #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
-    /// Refuses unencrypted links to other machines
-    #[arg(long)]
+    /// Changes nothing: a link between machines is always encrypted
+    #[arg(long, hide = true)]
     pub require_encryption: bool,
 }
 

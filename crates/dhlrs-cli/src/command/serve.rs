@@ -171,8 +171,8 @@ pub struct ServeArgs {
     /// The node name, the URL and the stores are saved in the data directory, so later starts need only --data.
     #[arg(long, value_name = "INVITATION", requires = "data", conflicts_with_all = ["cluster", "root_key"])]
     pub join: Option<String>,
-    /// Refuses unencrypted links between machines
-    #[arg(long)]
+    /// Changes nothing: a link between machines is always encrypted
+    #[arg(long, hide = true)]
     pub require_encryption: bool,
     /// Fetches the values of matching bag nodes from another address when they are read (repeatable)
     ///

@@ -261,7 +261,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::ClockAhead { .. } => "correct this machine's clock, or wait",
         RefusalKind::Unsupported if cause == Some(RefusalCause::CannotDecode) => {
-            "that node has an older version of dhlrs: restart it with this version, on the same data directory"
+            "a value may exceed a limit of size or depth; if none does, run the same build of dhlrs on all nodes"
         }
         RefusalKind::Unsupported if cause == Some(RefusalCause::NoRoot) => {
             "no grant is needed here. For a store with grants, run `dhlrs key --identity root.key`, then \

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use dhlrs_path::{NodeName, StoreAddress};
-use dhlrs_wire::{DrainState, MemberRole, MemberState, NodeReport, RefusalKind, RosterRow};
+use dhlrs_wire::{DrainState, MemberRole, MemberState, RefusalKind, RosterRow, Status};
 use serde_json::{Value as Json, json};
 use tokio::time::sleep;
 
 use crate::client::Client;
-use crate::client::reports::report_of;
+use crate::client::reports::status_of;
 use crate::command::ClusterAction;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
@@ -24,7 +24,7 @@ pub(crate) async fn ask(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let report = report_of(client, client.via().clone(), false).await?;
+    let report = status_of(client, client.via().clone()).await?;
     let roster = roster(&report)?;
     match action {
         ClusterAction::Drain { member, undo, .. } => {
@@ -48,8 +48,8 @@ pub(crate) async fn ask(
 }
 
 /// Returns the members of the cluster's main store. Each member's lag is summed over all shards.
-fn roster(report: &NodeReport) -> Result<Vec<RosterRow>, Failure> {
-    let node = &report.status.node;
+fn roster(report: &Status) -> Result<Vec<RosterRow>, Failure> {
+    let node = &report.node;
     let mut shards = report
         .stores
         .iter()
@@ -142,12 +142,12 @@ fn find<'a>(roster: &'a [RosterRow], text: &str) -> Result<&'a NodeName, Failure
 
 async fn set_draining(
     client: &Client,
-    report: &NodeReport,
+    report: &Status,
     member: &NodeName,
     is_wanted: bool,
 ) -> Result<(), Failure> {
-    let shards = report.stores().filter(|(_, store)| store.cluster.is_some());
-    for name in shards.filter_map(|(store, _)| store.name.parse().ok()) {
+    let shards = report.stores.iter().filter(|store| store.cluster.is_some());
+    for name in shards.filter_map(|store| store.name.parse().ok()) {
         let store = client
             .node()
             .remote(&StoreAddress::new(member.clone(), name));
@@ -167,7 +167,7 @@ async fn set_draining(
 async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result<(), Failure> {
     loop {
         sleep(POLL_TIME).await;
-        let report = report_of(client, member.clone(), false).await?;
+        let report = status_of(client, member.clone()).await?;
         let shards = || {
             report
                 .stores

@@ -1,6 +1,6 @@
 //! `version`: prints the version of this build.
 
-use dhlrs_wire::LEVEL;
+use dhlrs::PROTOCOL_VERSION;
 use serde_json::json;
 
 use crate::error::{Exit, Failure};
@@ -15,12 +15,15 @@ pub(crate) fn commit() -> Option<&'static str> {
 
 pub(crate) fn version(is_verbose: bool, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     if json {
-        out.line(&json!({ "version": VERSION, "level": LEVEL, "commit": commit() }).to_string())?;
+        out.line(
+            &json!({ "version": VERSION, "level": PROTOCOL_VERSION, "commit": commit() })
+                .to_string(),
+        )?;
         return Ok(Exit::Done);
     }
     out.line(&format!("dhlrs {VERSION}"))?;
     if is_verbose {
-        out.line(&format!("protocol level {LEVEL}"))?;
+        out.line(&format!("protocol version {PROTOCOL_VERSION}"))?;
         out.line(&format!("commit {}", commit().unwrap_or("unknown")))?;
     }
     Ok(Exit::Done)

@@ -107,9 +107,7 @@ async fn unknown(client: &Client, name: &str) -> Failure {
 impl<'a> CheckTarget<'a> {
     async fn find(client: &Client, target: &'a PathTarget, json: bool) -> Result<Self, Failure> {
         let address = target.store.at(client.via());
-        let status = reports::report_of(client, address.node().clone(), false)
-            .await?
-            .status;
+        let status = reports::status_of(client, address.node().clone()).await?;
         let store = status
             .stores
             .iter()

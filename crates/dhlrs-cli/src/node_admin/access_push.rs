@@ -9,7 +9,7 @@ use dhlrs_wire::access::KeyRights;
 use dhlrs_wire::{MemberState, RefusalKind};
 use futures_util::future::join_all;
 
-use crate::client::reports::report_of;
+use crate::client::reports::status_of;
 use crate::client::{Client, split_urls};
 use crate::command::ClientArgs;
 use crate::error::{Exit, Failure, FailureKind};
@@ -41,7 +41,7 @@ impl Preview {
         let Some(pushed) = list_of(client).await? else {
             return Ok(Self::default());
         };
-        let stores = report_of(client, source.clone(), false).await?.stores;
+        let stores = status_of(client, source.clone()).await?.stores;
         let Some(cluster) = stores.into_iter().find_map(|store| store.cluster) else {
             return Ok(Self::default());
         };

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use dhlrs::{BacklogReport, StoreAddress, StoreHandle};
-use dhlrs_wire::{NodeReport, PartPhase, Problem, ProblemKind, RefusalKind};
+use dhlrs_wire::{PartPhase, Problem, ProblemKind, RefusalKind, Status};
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
-use crate::client::reports::report_of;
+use crate::client::reports::{report_of, status_of};
 use crate::command::{ForwardAction, ForwardArgs};
 use crate::error::{Exit, Failure};
 use crate::output::Output;
@@ -80,7 +80,7 @@ async fn remark_other_gaps(client: &Client, store: &StoreAddress, json: bool) {
         problem.kind == ProblemKind::ForwardGap
             && problem.store.as_deref() == Some(store.store().as_str())
     };
-    if let Ok(node) = report_of(client, store.node().clone(), true).await
+    if let Ok(node) = report_of(client, store.node().clone()).await
         && node.problems.listed().iter().any(is_gap)
     {
         remark(
@@ -95,11 +95,12 @@ async fn remark_other_gaps(client: &Client, store: &StoreAddress, json: bool) {
 /// Returns a handle to the store on the node that runs the store's forwards. In a cluster, that node is the leader.
 async fn sender(client: &Client, store: StoreHandle) -> Result<StoreHandle, Failure> {
     let name = store.address().store().clone();
-    let report = report_of(client, store.address().node().clone(), false).await?;
+    let report = status_of(client, store.address().node().clone()).await?;
     let leader = report
-        .stores()
-        .find(|(status, _)| status.name == name.as_str())
-        .and_then(|(_, details)| details.cluster.as_ref()?.leader.clone());
+        .stores
+        .iter()
+        .find(|own| own.name == name.as_str())
+        .and_then(|own| own.cluster.as_ref()?.leader.clone());
     Ok(leader.map_or(store, |leader| {
         client.node().handle(&StoreAddress::new(leader, name))
     }))
@@ -116,7 +117,7 @@ async fn await_repairs(
     while reports.iter().any(|report| report.is_repairing) && last_sent.elapsed() < client.timeout()
     {
         sleep(POLL_TIME).await;
-        let node = report_of(client, address.node().clone(), false).await?;
+        let node = status_of(client, address.node().clone()).await?;
         let backlogs = store.backlogs().timeout(client.timeout()).await?;
         for (new, phase) in backlogs
             .into_iter()
@@ -138,15 +139,14 @@ async fn await_repairs(
 
 /// Returns the state of each of a store's forwards and publications, in the order in which the status lists their
 /// backlogs.
-fn phases(node: &NodeReport, store: &str) -> Vec<PartPhase> {
-    let stores = node.stores().filter(|(status, _)| status.name == store);
+fn phases(node: &Status, store: &str) -> Vec<PartPhase> {
+    let stores = node.stores.iter().filter(|own| own.name == store);
     let topics = node
         .topics
         .iter()
-        .filter(|(topic, _)| topic.store == store && topic.used_for == "publish");
-    let forwards = stores.flat_map(|(_, details)| &details.forwards);
-    forwards
-        .chain(topics.map(|(_, phase)| phase))
-        .copied()
-        .collect()
+        .filter(|topic| topic.store == store && topic.used_for == "publish");
+    let forwards = stores
+        .flat_map(|own| &own.forwards)
+        .map(|forward| forward.phase);
+    forwards.chain(topics.map(|topic| topic.phase)).collect()
 }

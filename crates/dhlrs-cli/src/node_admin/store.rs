@@ -3,7 +3,7 @@
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 
 use crate::client::Client;
-use crate::client::reports::report_of;
+use crate::client::reports::status_of;
 use crate::error::refusal::unexpected_reply;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
@@ -26,9 +26,8 @@ pub(crate) async fn add(
             .administer(AdminRequest::SharePrincipals { name })
             .await?;
     }
-    let report = report_of(client, client.via().clone(), false).await?;
+    let report = status_of(client, client.via().clone()).await?;
     if report
-        .status
         .stores
         .iter()
         .any(|listed| listed.name == name.as_str() && !listed.durable)

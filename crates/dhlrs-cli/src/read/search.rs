@@ -2,7 +2,6 @@
 
 use dhlrs::builders::SearchBuilder;
 use dhlrs::{Hit, Hits};
-use dhlrs_path::Path;
 use dhlrs_wire::{Interface, Note, NoteKind, SEARCH_RECORDS_MAX};
 use serde_json::json;
 
@@ -115,6 +114,7 @@ async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<E
     let mut results = search.follow_patiently().await.map_err(refused)?;
     let mut told = Vec::new();
     let mut was_cut = false;
+    let mut outage = None;
     while let Some(result) = results.next().await {
         let notes = match result {
             Ok(hits) => {
@@ -128,13 +128,22 @@ async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<E
                     remark("more", "further records match", &hint, json);
                 }
                 was_cut = is_cut;
+                outage = None;
                 hits.note_details
             }
-            Err(error) => vec![Note::new(
-                NoteKind::Other,
-                &Path::ROOT,
-                format!("trying again: {error}"),
-            )],
+            Err(error) => {
+                let message = format!("trying again: {error}");
+                if outage.as_ref() != Some(&message) {
+                    remark(
+                        "outage",
+                        &message,
+                        "the query resumes when the store answers",
+                        json,
+                    );
+                    outage = Some(message);
+                }
+                continue;
+            }
         };
         if told != notes {
             remark_notes(&notes, json);

@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, stream};
 
 use crate::client::Client;
-use crate::client::reports::{ASKED_MAX, others, report_of};
+use crate::client::reports::{ASKED_MAX, others, status_of};
 use crate::command::ListArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
@@ -23,15 +23,15 @@ pub(crate) fn check(args: &ListArgs) -> Result<(), Failure> {
 }
 
 pub(crate) async fn stores(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let here = report_of(client, client.via().clone(), false).await?;
-    for (store, details) in here.stores() {
+    let here = status_of(client, client.via().clone()).await?;
+    for store in &here.stores {
         out.line(&match json {
-            true => store_json(&here.status.node, store),
-            false => store_line(None, store, details.phase),
+            true => store_json(&here.node, store),
+            false => store_line(None, store),
         })?;
     }
-    let mut others = stream::iter(others(&here.status))
-        .map(|node| async move { (node.clone(), report_of(client, node, false).await) })
+    let mut others = stream::iter(others(&here))
+        .map(|node| async move { (node.clone(), status_of(client, node).await) })
         .buffered(ASKED_MAX);
     while let Some((node, status)) = others.next().await {
         let status = match status {
@@ -44,10 +44,10 @@ pub(crate) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
                 continue;
             }
         };
-        for (store, details) in status.stores() {
+        for store in &status.stores {
             out.line(&match json {
                 true => store_json(&node, store),
-                false => store_line(Some(&node), store, details.phase),
+                false => store_line(Some(&node), store),
             })?;
         }
     }

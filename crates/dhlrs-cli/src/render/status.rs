@@ -1,9 +1,8 @@
 //! The output of `status`.
 
-use dhlrs_json::MessageCounts;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    BacklogReport, IndexReport, NodeReport, PartPhase, Problems, StoreStatus, TopicStatus,
+    BacklogReport, IndexReport, PartPhase, Problems, Status, StoreStatus, TopicStatus,
 };
 
 /// Formats a count with a singular or plural noun: `1 node`, `2 nodes`.
@@ -17,8 +16,7 @@ pub(crate) fn counted_as(count: u64, one: &str, many: &str) -> String {
 
 /// Formats the status as text: one field per line, with lists below their headings.
 #[must_use]
-pub fn status_text(report: &NodeReport) -> String {
-    let status = &report.status;
+pub fn status_text(status: &Status) -> String {
     let mut lines = vec![
         format!("node        {}", status.node),
         format!("key         {}", status.key),
@@ -26,45 +24,44 @@ pub fn status_text(report: &NodeReport) -> String {
         format!("transports  {}", status.transports.join(" ")),
     ];
     lines.extend(status.listen.iter().map(|url| format!("listens     {url}")));
-    let trusted = report.trusted.iter().map(super::principals::trusted_text);
+    let trusted = status.trusted.iter().map(super::principals::trusted_text);
     lines.extend(trusted.map(|text| format!("trusts      {text}")));
     lines.push(format!(
         "refused     {}",
         counted(status.refused_frames, "frame")
     ));
-    let streams = report
+    let streams = status
         .streams_max
         .map(|streams| format!(", {}", counted(streams, "event stream")))
         .unwrap_or_default();
-    lines.extend(
-        report
-            .links_max
-            .map(|links| format!("limits      {}{streams}", counted(links, "link"))),
-    );
-    lines.extend(report.history_bytes.map(|bytes| {
+    lines.push(format!(
+        "limits      {}{streams}",
+        counted(status.links_max, "link")
+    ));
+    lines.extend(status.history_bytes.map(|bytes| {
         format!(
             "history     {} of old logs, checkpoints and attachments",
             counted(bytes, "byte")
         )
     }));
-    if let Some(airtime) = report.airtime {
+    if let Some(airtime) = status.airtime {
         let budget = airtime
             .budget_bytes
             .map(|bytes| format!(" of {bytes}"))
             .unwrap_or_default();
         let reserve = match airtime.budget_bytes {
-            Some(_) if report.radio_waiting_bytes() > 0 => {
+            Some(_) if status.radio_waiting_bytes() > 0 => {
                 "; about 2000 bytes of the budget are reserved for the links, and a sent byte counts for an hour"
             }
             _ => "",
         };
-        let (used, waiting) = (airtime.used_bytes, report.radio_waiting_bytes());
+        let (used, waiting) = (airtime.used_bytes, status.radio_waiting_bytes());
         lines.push(format!(
             "radio       {used}{budget} bytes sent in the last hour, {waiting} waiting{reserve}"
         ));
     }
-    for (store, details) in report.stores() {
-        let durable = durability(store, details.phase);
+    for store in &status.stores {
+        let durable = durability(store);
         let StoreStatus {
             name,
             authority,
@@ -89,10 +86,8 @@ pub fn status_text(report: &NodeReport) -> String {
                 forward.state, forward.revision, forward.refused
             )
         }));
-        let backlogs = report.backlogs.get(name).into_iter().flatten();
-        lines.extend(backlogs.map(backlog_line));
-        let indexes = report.indexes.iter().filter(|index| index.store == *name);
-        lines.extend(indexes.map(index_line));
+        lines.extend(store.backlogs.iter().map(backlog_line));
+        lines.extend(store.indexes.iter().map(index_line));
     }
     lines.extend(status.peers.iter().map(|peer| {
         format!(
@@ -108,8 +103,8 @@ pub fn status_text(report: &NodeReport) -> String {
             counted(route.hops.into(), "hop")
         )
     }));
-    lines.extend(topic_lines(&report.topics));
-    lines.extend(problem_lines(&report.problems));
+    lines.extend(topic_lines(&status.topics));
+    lines.extend(problem_lines(&status.problems));
     // Escape newlines in user-supplied text, which would otherwise look like extra status lines.
     let lines: Vec<String> = lines.iter().map(|line| line.replace('\n', "\\n")).collect();
     lines.join("\n")
@@ -170,8 +165,8 @@ fn problem_lines(problems: &Problems) -> Vec<String> {
 }
 
 /// Formats the broker topics as text, one per line.
-fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
-    let lines = topics.iter().map(|(topic, phase)| {
+fn topic_lines(topics: &[TopicStatus]) -> Vec<String> {
+    let lines = topics.iter().map(|topic| {
         let (store, pattern, url) = (&topic.store, &topic.pattern, &topic.url);
         let position = match topic.position.as_str() {
             "" => "",
@@ -179,8 +174,8 @@ fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
         };
         let state = &topic.state;
         match topic.used_for.as_str() {
-            _ if let Some(counts) = MessageCounts::of_position(&topic.position) => {
-                let age = counts.age().map(|age| format!(", the last {} s ago", age.as_secs())).unwrap_or_default();
+            _ if let Some(counts) = &topic.counts => {
+                let age = dhlrs_json::last_message_age(counts).map(|age| format!(", the last {} s ago", age.as_secs())).unwrap_or_default();
                 let (messages, repeats, refused) = (counted(counts.messages, "message"), counts.repeats, topic.refused);
                 format!("topic       {url} -> {store}/{pattern} {state}, {messages}, {repeats} repeated, {refused} refused{age}")
             }
@@ -189,7 +184,7 @@ fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
                 topic.refused
             ),
             // While the topic is unreachable, the number of unsent revisions is unknown.
-            "replicate" if *phase != PartPhase::Running => {
+            "replicate" if topic.phase != PartPhase::Running => {
                 format!("topic       {store}/{pattern} -> {url} {state}{position}")
             }
             _ => format!(
@@ -203,20 +198,20 @@ fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
 
 // Returns the word that describes a store's durability. A store whose log has failed gets a separate word, because it
 // is neither durable nor intentionally in-memory.
-fn durability(store: &StoreStatus, phase: PartPhase) -> &'static str {
+fn durability(store: &StoreStatus) -> &'static str {
     match store.durable {
         true => "durable",
-        false if phase == PartPhase::Stopped => "not written",
+        false if store.phase == PartPhase::Stopped => "not written",
         false => "in memory",
     }
 }
 
 /// Formats one line of the store list of `ls` as `ADDRESS<TAB>DESCRIPTION`. `node` is `None` for the `--via` node.
 #[must_use]
-pub fn store_line(node: Option<&NodeName>, store: &StoreStatus, phase: PartPhase) -> String {
+pub fn store_line(node: Option<&NodeName>, store: &StoreStatus) -> String {
     let (name, nodes) = (&store.name, counted(store.nodes, "node"));
     let node = node.map_or("/", NodeName::as_str);
-    let (authority, durable) = (&store.authority, durability(store, phase));
+    let (authority, durable) = (&store.authority, durability(store));
     format!("{node}/{name}\t{authority}, {durable}, {nodes}")
 }
 
@@ -228,6 +223,6 @@ pub fn store_json(node: &NodeName, store: &StoreStatus) -> String {
 
 /// Formats the status as one JSON object.
 #[must_use]
-pub fn status_json(report: &NodeReport) -> String {
-    dhlrs_json::report_value(report).to_string()
+pub fn status_json(status: &Status) -> String {
+    dhlrs_json::status_value(status).to_string()
 }

@@ -86,12 +86,11 @@ pub(crate) fn passes(
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// The kinds that need a rig of their own: a watch, a store with a derived value, several shards, or an earlier release.
-const TESTED_ELSEWHERE: [NoteKind; 4] = [
+/// The kinds that need a rig of their own: a watch, a store with a derived value, or several shards.
+const TESTED_ELSEWHERE: [NoteKind; 3] = [
     NoteKind::FieldsUnwatched,
     NoteKind::DerivedLeftOut,
     NoteKind::OtherShards,
-    NoteKind::Other,
 ];
 
 #[test]

@@ -96,8 +96,8 @@ fn the_version_is_a_command_too() {
     assert_eq!(
         world.dhlrs(&["version", "--verbose"]).ok(),
         format!(
-            "{version}protocol level {}\ncommit {commit}\n",
-            dhlrs_wire::LEVEL
+            "{version}protocol version {}\ncommit {commit}\n",
+            dhlrs::PROTOCOL_VERSION
         )
     );
     let status = world

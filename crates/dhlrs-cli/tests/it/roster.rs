@@ -32,7 +32,7 @@ fn absent_copies_stay_listed_over_a_restart() {
     });
     let before = copies(&world, &base);
     assert_eq!(before[0]["node"], "team/main");
-    assert_eq!(before[0]["level"], dhlrs_wire::LEVEL);
+    assert_eq!(before[0]["level"], dhlrs::PROTOCOL_VERSION);
     assert_eq!(before[1]["key"], unmet);
     assert_eq!(base.terminate().code, 0);
 

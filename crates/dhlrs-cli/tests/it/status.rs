@@ -3,8 +3,8 @@
 use dhlrs_cli::render::{status_json, status_text};
 use dhlrs_process_testkit::until;
 use dhlrs_wire::{
-    ForwardStatus, Incarnation, PeerStatus, Problem, ProblemKind, Revision, RouteStatus, Status,
-    StoreStatus, TopicStatus, released_words,
+    ForwardStatus, Incarnation, LineReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems,
+    Revision, RouteStatus, Status, StoreStatus, TopicStatus,
 };
 
 use crate::world::{Server, World};
@@ -27,6 +27,8 @@ fn status() -> Status {
         node: "base/main".parse().unwrap(),
         key,
         version: "0.1.0".into(),
+        protocol: 8,
+        commit: None,
         listen: vec!["ws://127.0.0.1:7411".into()],
         transports: vec!["memory".into(), "ws".into()],
         stores: vec![StoreStatus {
@@ -48,13 +50,20 @@ fn status() -> Status {
                 revision: 8,
                 refused: 0,
                 state: "running".into(),
+                phase: PartPhase::Running,
             }],
+            phase: PartPhase::Running,
+            cluster: None,
+            backlogs: Vec::new(),
+            indexes: Vec::new(),
         }],
         peers: vec![PeerStatus {
             node: "c/main".parse().unwrap(),
             key,
             state: "connected".into(),
             in_flight: 0,
+            phase: PartPhase::Running,
+            traffic: LineReport::default(),
         }],
         routes: vec![RouteStatus {
             node: "d/main".parse().unwrap(),
@@ -62,6 +71,13 @@ fn status() -> Status {
             hops: 2,
         }],
         refused_frames: 0,
+        topics: Vec::new(),
+        problems: Problems::default(),
+        airtime: None,
+        history_bytes: None,
+        links_max: 1_024,
+        streams_max: None,
+        trusted: Vec::new(),
     }
 }
 
@@ -76,8 +92,13 @@ fn both_forms_hold_every_fact() {
         position: "17@5".into(),
         waiting: 3,
         refused: 0,
+        phase: PartPhase::Running,
+        counts: None,
     }];
-    let mut report = released_words::status::report(status(), topics.into());
+    let mut report = Status {
+        topics: topics.into(),
+        ..status()
+    };
     report
         .problems
         .extend([Problem::new(ProblemKind::TopicStopped, "one\nline")]);

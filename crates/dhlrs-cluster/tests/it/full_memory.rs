@@ -77,9 +77,6 @@ async fn a_member_catches_up_from_compressed_entries_unless_memory_is_short() {
             lab.labels(away, "docs").len() == 3
         })
         .await;
-        assert_eq!(
-            lab.report(away).await.status.stores[0].oldest == 1,
-            has_history
-        );
+        assert_eq!(lab.report(away).await.stores[0].oldest == 1, has_history);
     }
 }

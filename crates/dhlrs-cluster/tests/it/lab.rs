@@ -8,7 +8,7 @@ use dhlrs_cluster::{Cluster, ClusterConfig, Prepared};
 use dhlrs_node::{Node, NodeBuilder, StoreHandle};
 use dhlrs_storage::{MemoryVfs, Survival};
 use dhlrs_transport::{MemoryBus, MemoryEndpoint, MemoryLink};
-use dhlrs_wire::NodeReport;
+use dhlrs_wire::Status;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The places at which members may run.
@@ -201,7 +201,7 @@ impl Lab {
         (node, store)
     }
 
-    pub(crate) async fn report(&self, at: usize) -> NodeReport {
+    pub(crate) async fn report(&self, at: usize) -> Status {
         self[at]
             .node()
             .unwrap()

@@ -1,6 +1,7 @@
 //! No way to read a sharded map hides keys silently.
 
 use dhlrs_cluster::ClusterErrorKind;
+use dhlrs_wire::Note;
 use futures_util::FutureExt;
 
 use crate::lab::Lab;
@@ -50,18 +51,24 @@ async fn a_query_of_one_shard_names_the_others() {
     let note =
         ["the store shop is only one shard, and more keys are in shop-1, shop-2: query each shard"];
     for pattern in ["maps.spread.*", "maps.*.*", "**"] {
-        assert_eq!(first.search(pattern).await.unwrap().notes, note);
+        assert_eq!(
+            Note::messages(&first.search(pattern).await.unwrap().note_details),
+            note
+        );
     }
     for pattern in ["maps.plain.*", "sessions.*"] {
-        assert!(first.search(pattern).await.unwrap().notes.is_empty());
+        assert!(first.search(pattern).await.unwrap().note_details.is_empty());
     }
     let hits = second.search("maps.spread.*").await.unwrap();
-    assert!(hits.notes[0].contains("in shop, shop-2:"));
+    assert!(hits.note_details[0].message.contains("in shop, shop-2:"));
     assert_eq!(hits.note_details[0].kind.name(), "other_shards");
     let mut live = first.search("maps.spread.*").follow().await.unwrap();
-    assert_eq!(live.next().await.unwrap().unwrap().notes, note);
+    assert_eq!(
+        Note::messages(&live.next().await.unwrap().unwrap().note_details),
+        note
+    );
     let removed = first.search("maps.spread.*").remove().await.unwrap();
-    assert!(removed.records > 0 && removed.notes == note);
+    assert!(removed.records > 0 && Note::messages(&removed.note_details) == note);
 }
 
 #[tokio::test(start_paused = true)]

@@ -84,7 +84,7 @@ impl Limit {
         rule_stores: impl Iterator<Item = &'a StoreName>,
     ) -> Result<(), &'static str> {
         let intents = match request {
-            AnyRequest::Write { intent, .. } => std::slice::from_mut(&mut **intent),
+            AnyRequest::Write(intent) => std::slice::from_mut(&mut **intent),
             AnyRequest::Writes(intents) => intents,
             _ => return Ok(()),
         };
@@ -118,34 +118,28 @@ impl Limit {
         Ok(())
     }
 
-    /// Checks whether a request may be sent to the key. `request` is `None` for a request type of a newer build.
+    /// Checks whether a request may be sent to the key.
     pub(crate) fn check_delivery(
         &self,
         peer: &Peer,
-        request: Option<&AnyRequest>,
+        request: &AnyRequest,
         store: Option<&StoreName>,
     ) -> Result<(), Refusal> {
         let has_store = store.is_some_and(|store| self.has_store(Right::Read, store));
         let is_for_any_copy = match request {
             // A download asks every node whether it has the blob, so a missing right is reported as a missing blob.
-            Some(AnyRequest::Blob(blob))
-                if matches!(**blob, BlobRequest::Find(_)) && !has_store =>
-            {
+            AnyRequest::Blob(blob) if matches!(**blob, BlobRequest::Find(_)) && !has_store => {
                 return Err(Refusal::new(
                     RefusalKind::NoBlob,
                     format!("{} has no right to this store", peer.name),
                 ));
             }
-            Some(request @ AnyRequest::Blob(_)) => request.facts().effect == RequestEffect::Reads,
-            Some(AnyRequest::Control(control)) => matches!(**control, ControlRequest::Show { .. }),
-            other => matches!(
-                other,
-                Some(
-                    AnyRequest::Feeds { .. }
-                        | AnyRequest::MarkCheckpoint { .. }
-                        | AnyRequest::SignedAttributions(_)
-                )
-            ),
+            AnyRequest::Blob(_) => request.facts().effect == RequestEffect::Reads,
+            AnyRequest::Control(control) => matches!(**control, ControlRequest::Show { .. }),
+            AnyRequest::Feeds { .. }
+            | AnyRequest::MarkCheckpoint { .. }
+            | AnyRequest::SignedAttributions(_) => true,
+            _ => false,
         };
         if self.has_name(&peer.name) || is_for_any_copy && has_store {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Filters out-of-scope paths from the answers to a limited key. The key's direct neighbour does the filtering, so the
-//! answering process can run any release.
+//! Filters out-of-scope paths from the answers to a limited key. The key's direct neighbour does the filtering, because
+//! only that process knows the key's rights.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use dhlrs_link::Peer;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::access::{AccessScope, Right};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Delivery, NodeReport, Problems, Refusal, RefusalKind, Status,
-    WatchedChange, WriteOutcome,
+    AnyAnswer, AnyReply, Delivery, Problems, Refusal, RefusalKind, Status, WatchedChange,
+    WriteOutcome,
 };
 
 use super::Limit;
@@ -54,10 +54,9 @@ impl Sight {
         };
         match reply {
             AnyReply::Status(status) => self.status(peer, status),
-            AnyReply::Report(report) => self.report(peer, report),
-            AnyReply::Topics(topics) => topics.retain(|_| self.sees_all()),
+
             AnyReply::Backlogs(backlogs) => backlogs.retain(|_| self.sees_all()),
-            AnyReply::Indexes(indexes) => indexes.retain(|_| self.sees_all()),
+
             AnyReply::Names(names) => {
                 names.retain(|name| self.sees_nodes() || name.key == peer.key)
             }
@@ -94,9 +93,6 @@ impl Sight {
             | AnyReply::Gap(_)
             | AnyReply::ChangeLog(_)
             | AnyReply::SignedAttributions(_)
-            | AnyReply::NotedPage(..)
-            | AnyReply::PlainOutcomes(_)
-            | AnyReply::PlainSearched(_)
             | AnyReply::Page(_)
             | AnyReply::PrunedBlobs(_)
             | AnyReply::Searched(_)
@@ -124,39 +120,17 @@ impl Sight {
             return;
         }
         status.listen.clear();
+        status.topics.clear();
+        status.problems = Problems::default();
         status.stores.retain(|store| self.sees_store(&store.name));
         for store in &mut status.stores {
             store.forwards.clear();
+            store.backlogs.clear();
+            store.indexes.clear();
+            store.cluster = None;
             if let Some((state, _reason)) = store.state.split_once(": ") {
                 store.state = format!("{state}: …");
             }
-        }
-    }
-
-    fn report(&self, peer: &Peer, report: &mut NodeReport) {
-        let peers = report
-            .status
-            .peers
-            .iter()
-            .map(|other| self.sees_nodes() || other.key == peer.key);
-        keep(&mut report.peers, peers.clone());
-        keep(&mut report.lines, peers);
-        keep(
-            &mut report.stores,
-            report
-                .status
-                .stores
-                .iter()
-                .map(|store| self.sees_store(&store.name)),
-        );
-        self.status(peer, &mut report.status);
-        if self.sees_all() {
-            return;
-        }
-        report.topics.clear();
-        report.problems = Problems::default();
-        for store in &mut report.stores {
-            (store.forwards, store.cluster) = (Vec::new(), None);
         }
     }
 
@@ -208,8 +182,4 @@ impl Sight {
     fn sees_store(&self, store: &str) -> bool {
         self.scope().enters(store)
     }
-}
-
-fn keep<T>(items: &mut Vec<T>, mut is_kept: impl Iterator<Item = bool>) {
-    items.retain(|_| is_kept.next() == Some(true));
 }

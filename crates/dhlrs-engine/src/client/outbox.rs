@@ -15,7 +15,7 @@ use std::sync::Arc;
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind};
 
 use entry::{Entry, leaves_counter_unused};
 
@@ -42,15 +42,14 @@ const ATTEMPT_TIMEOUT_MS: u64 = 5_000;
 #[derive(Clone, Debug)]
 pub(crate) struct OwnWrite {
     pub(crate) intent: Intent,
-    pub(crate) extras: Vec<Extra>,
+
     /// The caller for whom this process writes. Only the members of this process's cluster receive the principal.
     pub(crate) principal: Option<Arc<Principal>>,
 }
 
 impl From<OwnWrite> for AnyRequest {
-    fn from(OwnWrite { intent, extras, .. }: OwnWrite) -> Self {
-        let intent = Box::new(intent);
-        Self::Write { intent, extras }
+    fn from(write: OwnWrite) -> Self {
+        Self::write(write.intent)
     }
 }
 
@@ -241,8 +240,7 @@ impl Outbox {
                         effects,
                     );
                 }
-                // The batch failed as a whole: a process of an earlier release cannot decode the request, a link cannot
-                // carry it, or one write is denied.
+                // The batch failed as a whole: a link cannot carry it, or one write is denied or cannot be decoded.
                 result => {
                     let may_be_applied =
                         result.err().is_none_or(|refusal| refusal.outcome_unknown());
@@ -410,10 +408,11 @@ mod tests {
             incarnation: None,
             reason: None,
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         OwnWrite {
             intent: write.into_intent(dhlrs_clock::Stamp::ZERO, Vec::new()),
-            extras: Vec::new(),
+
             principal: None,
         }
     }

@@ -59,7 +59,7 @@ pub(crate) fn react(
                 );
             }
             let write = Write::atomic(edits, Some(reason));
-            let mut write = writer.stamped(router.now, write, Vec::new(), cause);
+            let mut write = writer.stamped(router.now, write, cause);
             let target = StoreAddress::new(router.node().clone(), store.clone());
             if !router.stores.is_strong(&store) {
                 return router.request(origin, &target, write.into(), REACTION_TIMEOUT_MS);
@@ -97,13 +97,15 @@ fn add_guards(
         incarnation: None,
         number,
     };
-    let OwnWrite { intent, extras, .. } = write;
-    extras.extend(stores.get(rules).and_then(Store::rules_fence));
+    let intent = &mut write.intent;
+    intent
+        .extras
+        .extend(stores.get(rules).and_then(Store::rules_fence));
     // The caller has checked that the published tree matches the revision.
     let tree = stores.get(strong).map(Store::published);
     for path in places {
         match tree.and_then(|tree| tree.stored_node(&path)) {
-            Some(_) => extras.push(Extra::Unchanged { path, revision }),
+            Some(_) => intent.extras.push(Extra::Unchanged { path, revision }),
             None => {
                 let (edit, precondition) = (Edit::Remove { path }, Some(Precondition::Missing));
                 intent.edits.insert(0, GuardedEdit { edit, precondition });

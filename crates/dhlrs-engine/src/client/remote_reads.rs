@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use dhlrs_bag::{Branch, Content, Label, Row};
 use dhlrs_path::{Address, DEPTH_MAX, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError, ResolveErrorKind};
-use dhlrs_store::port::Input as StoreInput;
+use dhlrs_store::Input as StoreInput;
 use dhlrs_wire::{
     AnyAnswer, AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Refusal, RefusalKind,
     Selection, View,

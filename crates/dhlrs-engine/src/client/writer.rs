@@ -3,7 +3,7 @@
 use dhlrs_bag::{MsgId, SubscriberId};
 use dhlrs_clock::{HybridClock, Time};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyAnswer, Extra, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, Refusal, RefusalKind};
 
 use crate::client::outbox::{Effect, Outbox, OwnWrite};
 use crate::port::{CallId, Turn, Write};
@@ -37,7 +37,7 @@ impl Writer {
         &mut self,
         now: Time,
         write: Write,
-        extras: Vec<Extra>,
+
         cause: Vec<SubscriberId>,
     ) -> OwnWrite {
         // An owned store orders writes by arrival, so it must keep working after the clock was set back.
@@ -45,7 +45,6 @@ impl Writer {
         let intent = write.into_intent(stamp, cause);
         OwnWrite {
             intent,
-            extras,
             principal: None,
         }
     }
@@ -149,8 +148,7 @@ impl Writer {
 }
 
 /// Refuses a write that is over a limit. Otherwise the receiver would reject the whole message as invalid.
-fn check_sendable(OwnWrite { intent, extras, .. }: &OwnWrite) -> Result<(), Refusal> {
-    Extra::check_count(extras)?;
+fn check_sendable(OwnWrite { intent, .. }: &OwnWrite) -> Result<(), Refusal> {
     intent.check_size()?;
     match intent.edits.iter().find_map(|edit| edit.edit.check().err()) {
         Some(error) => Err(Refusal::new(RefusalKind::TooLarge, error.to_string())),

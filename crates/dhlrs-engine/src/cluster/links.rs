@@ -10,7 +10,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::{Envelope, Message, Problem, ProblemKind};
+use dhlrs_wire::{Message, Problem, ProblemKind};
 
 use crate::cluster::Cluster;
 use crate::cluster::clock::MemberClock;
@@ -29,8 +29,6 @@ const FIRST: u8 = 1;
 const LAST: u8 = 2;
 /// The first byte of a part that belongs to no message. The sender's wall clock follows: 8 bytes of ms, big-endian.
 const CLOCK: u8 = 4;
-/// The first protocol level that understands [`CLOCK`]. The clock of an older member is known only from its greeting.
-const CLOCK_LEVEL: u16 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct MemberLinks {
@@ -43,7 +41,7 @@ pub(super) struct MemberLinks {
 struct MemberLink {
     peer: Arc<Peer>,
     /// The parts that wait for room in the link's session, each with its size in bytes.
-    queue: VecDeque<(Envelope, usize)>,
+    queue: VecDeque<(Message, usize)>,
     queue_bytes: usize,
     /// The message that is arriving. `None`: the next part must start a new message.
     arriving: Option<Vec<u8>>,
@@ -97,15 +95,9 @@ impl MemberLink {
                 .new_skew(now, &self.peer.name)
                 .map(Output::Warning),
         );
-        if peers.links().level(&self.peer) >= Some(CLOCK_LEVEL) {
-            let bytes = [&[CLOCK][..], &now.wall_ms.to_be_bytes()].concat();
-            peers.try_send(
-                now,
-                &self.peer,
-                &Message::Gossip { store, bytes }.into(),
-                out,
-            );
-        }
+
+        let bytes = [&[CLOCK][..], &now.wall_ms.to_be_bytes()].concat();
+        peers.try_send(now, &self.peer, &Message::Gossip { store, bytes }, out);
     }
 
     /// Adds a received part. Returns the message if this part completes it.

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
-use dhlrs_wire::{AnyRequest, Envelope, Message, Opaque, Route};
+use dhlrs_wire::{Message, Route};
 
 use crate::engine::step::Step;
 use crate::peers::LinkEvent;
 use crate::port::Output;
-use crate::requests::Body;
 
 impl Step<'_> {
     pub(super) fn link_event(&mut self, event: LinkEvent) {
@@ -27,8 +26,8 @@ impl Step<'_> {
             }
             LinkEvent::Message { peer, message } => {
                 match router.peers.receive(now, &peer, &message, router.out) {
-                    Some(Envelope::Plain(message)) => self.plain_message(&peer, message),
-                    Some(Envelope::Opaque(message)) => self.opaque_message(&peer, message),
+                    Some(Ok(message)) => self.message(&peer, message),
+                    Some(Err((header, error))) => router.undecodable_from(&peer, header, &error),
                     None => {}
                 }
             }
@@ -54,22 +53,26 @@ impl Step<'_> {
         }
     }
 
-    fn plain_message(&mut self, peer: &Arc<Peer>, message: Message) {
+    fn message(&mut self, peer: &Arc<Peer>, message: Message) {
         let router = &mut self.router;
         match message {
             Message::Announce(routes) => self.announcement(peer, routes),
-            Message::Request(request) => {
-                router.request_from(peer, request.map(|plain| Body::Known(plain.into())), false)
-            }
+            Message::Request(request) => router.request_from(peer, *request),
             Message::Reply { id, .. } | Message::Deliver { id, .. }
                 if !router.was_sent_to(peer, id) => {}
             Message::Reply { id, result } => {
-                let answer = result.map(|reply| (*reply).into());
+                let answer = result.map(|reply| *reply);
                 router.complete(id, answer.map_err(|refusal| *refusal));
             }
             Message::Deliver { id, delivery } => router.deliver(id, *delivery),
             Message::Credit { id, changes } => router.credit_from(peer, id, changes),
             Message::Cancel { id } => router.cancel_from(peer, id),
+            Message::Slice(_) => {
+                let why = "a message in slices is itself a slice";
+                router
+                    .peers
+                    .refuse_message(router.now, peer, why, router.out);
+            }
             Message::Gossip { store, bytes } => {
                 if !router.cluster.receive(
                     router.now,
@@ -82,22 +85,6 @@ impl Step<'_> {
                     self.replication.receive(router, peer, &store, bytes);
                 }
             }
-        }
-    }
-
-    fn opaque_message(&mut self, peer: &Arc<Peer>, message: Opaque) {
-        let router = &mut self.router;
-        match message {
-            Opaque::Request { head, body } => {
-                let detailed = AnyRequest::decode_detailed(&body);
-                let wants_details = detailed.is_some();
-                let body = detailed.map_or_else(|| Body::decode(body), Body::Known);
-                router.request_from(peer, head.map(|()| body), wants_details);
-            }
-            Opaque::Reply { id, .. } | Opaque::Deliver { id, .. }
-                if !router.was_sent_to(peer, id) => {}
-            Opaque::Reply { id, body } => router.complete_opaquely(id, body),
-            Opaque::Deliver { id, body } => router.deliver_opaquely(id, body),
         }
     }
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_path::StoreName;
 use dhlrs_store::RequestId;
 use dhlrs_wire::{
-    AirtimeReport, NodeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Revision,
-    RouteStatus, Status, TopicStatus, released_words,
+    AirtimeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Revision, RouteStatus,
+    Status, TopicStatus,
 };
 
 use crate::engine::Engine;
@@ -22,7 +22,7 @@ pub(super) struct DriverReports {
     transports: BTreeSet<String>,
     /// The state of each topic that the stores use, keyed by the topic's number in this process. Each entry includes
     /// the number of the publication that writes to the topic, if any.
-    topics: BTreeMap<usize, (TopicStatus, PartPhase, Option<usize>)>,
+    topics: BTreeMap<usize, (TopicStatus, Option<usize>)>,
     /// The message of each current problem of a configured link or listener, keyed by problem kind and URL.
     problems: BTreeMap<(ProblemKind, String), String>,
     /// The radio's airtime usage. `None`: the process has no radio.
@@ -54,23 +54,8 @@ impl Engine {
 
     /// Stores the state of a topic for the status report. `topic` is the topic's number in this process. `publication`
     /// is the number of the store's publication that writes to the topic, if any.
-    pub fn note_topic(&mut self, topic: usize, status: TopicStatus, publication: Option<usize>) {
-        let phase = released_words::status::phase(&status.state);
-        self.report_topic(topic, status, phase, publication);
-    }
-
-    /// Like [`note_topic`](Self::note_topic), for a driver that knows the phase.
-    #[doc(hidden)]
-    pub fn report_topic(
-        &mut self,
-        topic: usize,
-        status: TopicStatus,
-        phase: PartPhase,
-        publication: Option<usize>,
-    ) {
-        self.reports
-            .topics
-            .insert(topic, (status, phase, publication));
+    pub fn report_topic(&mut self, topic: usize, status: TopicStatus, publication: Option<usize>) {
+        self.reports.topics.insert(topic, (status, publication));
     }
 
     /// Sets the problem of a link, a listener or a file. `None` clears the problem. Returns whether the problem has
@@ -161,41 +146,6 @@ impl Engine {
 }
 
 impl Step<'_> {
-    pub(super) fn report(&mut self, with_problems: bool) -> NodeReport {
-        let problems = if with_problems {
-            self.problems()
-        } else {
-            Problems::default()
-        };
-        let stores = self.router.stores.iter().map(|(_, store)| store.phases());
-        let links = self.router.peers.links();
-        let peers = links.peers().map(|peer| {
-            links
-                .link(peer)
-                .map_or(PartPhase::Waiting, |_| PartPhase::Running)
-        });
-        NodeReport {
-            status: self.status(),
-            stores: stores.collect(),
-            peers: peers.collect(),
-            topics: self.topics().collect(),
-            problems,
-            lines: links
-                .peers()
-                .map(|peer| self.router.peers.line(peer))
-                .collect(),
-            airtime: self.reports.airtime,
-            history_bytes: self.reports.history_bytes,
-            links_max: Some(links.sessions_max() as u64),
-            streams_max: self.reports.streams_max,
-            trusted: Vec::new(),
-            level: Some(dhlrs_wire::LEVEL),
-            commit: self.reports.commit.map(str::to_owned),
-            backlogs: BTreeMap::new(),
-            indexes: Vec::new(),
-        }
-    }
-
     fn problems(&mut self) -> Problems {
         let (mut problems, now) = (Problems::default(), self.router.now);
         let stores = self.router.stores.iter_mut();
@@ -207,7 +157,7 @@ impl Step<'_> {
         problems.extend(self.router.cluster.clock_problems(now));
         problems.extend(self.router.stores.memory_problem());
         let topics = self.topics();
-        problems.extend(topics.filter_map(|(topic, phase)| topic.problem(phase)));
+        problems.extend(topics.filter_map(|topic| topic.problem()));
         let of_driver = self.reports.problems.iter();
         problems.extend(of_driver.map(|((kind, _), message)| Problem::new(*kind, message)));
         problems
@@ -215,50 +165,74 @@ impl Step<'_> {
 
     /// Returns the state of all topics. The backlog of a topic is counted at each call, because its last report may be
     /// old.
-    pub(super) fn topics(&self) -> impl Iterator<Item = (TopicStatus, PartPhase)> {
-        self.reports
-            .topics
-            .values()
-            .map(|(status, phase, publication)| {
-                let mut status = status.clone();
-                let mut stores = self.router.stores.iter();
-                let store = stores.find(|(name, _)| name.as_str() == status.store);
-                if let (Some((_, store)), Some(publication)) = (store, publication) {
-                    status.waiting = store.unpublished_revisions(*publication);
-                }
-                let lag = store.and_then(|(name, store)| {
-                    let (link, _) = self.replication.topics.of_store(name).next()?;
-                    store.events_apart(link)
-                });
-                status.waiting = status.waiting.max(lag.unwrap_or(0));
-                (status, *phase)
-            })
+    fn topics(&self) -> impl Iterator<Item = TopicStatus> {
+        self.reports.topics.values().map(|(status, publication)| {
+            let mut status = status.clone();
+            let mut stores = self.router.stores.iter();
+            let store = stores.find(|(name, _)| name.as_str() == status.store);
+            if let (Some((_, store)), Some(publication)) = (store, publication) {
+                status.waiting = store.unpublished_revisions(*publication);
+            }
+            let lag = store.and_then(|(name, store)| {
+                let (link, _) = self.replication.topics.of_store(name).next()?;
+                store.events_apart(link)
+            });
+            status.waiting = status.waiting.max(lag.unwrap_or(0));
+            status
+        })
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(super) fn status(&mut self, is_detailed: bool) -> Status {
+        let problems = if is_detailed {
+            self.problems()
+        } else {
+            Problems::default()
+        };
         let (peers, links) = (&self.router.peers, self.router.peers.links());
         let linked = links.peers().map(|peer| PeerStatus {
             node: peer.name.clone(),
             key: peer.key,
             state: links.link(peer).map_or("lost", |_| "connected").to_owned(),
             in_flight: links.unacknowledged(peer) as u64,
+            phase: links
+                .link(peer)
+                .map_or(PartPhase::Waiting, |_| PartPhase::Running),
+            traffic: peers.line(peer),
         });
         let routes = peers.routes().iter().map(|(node, next_hop)| RouteStatus {
             node: node.clone(),
             via: next_hop.via.clone(),
             hops: next_hop.hops,
         });
-        let stores = self.router.stores.iter().map(|(_, store)| store.status());
+        let stores = self.router.stores.iter().map(|(_, store)| {
+            let mut status = store.status();
+            if is_detailed {
+                status.indexes = store.indexes();
+                if status.phase != PartPhase::Starting {
+                    status.backlogs = store.backlogs(self.router.now);
+                }
+            }
+            status
+        });
         Status {
             node: peers.node().clone(),
             key: peers.key(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            protocol: dhlrs_link::VERSION,
+            commit: self.reports.commit.map(str::to_owned),
             listen: self.reports.listen.iter().cloned().collect(),
             transports: self.reports.transports.iter().cloned().collect(),
             stores: stores.collect(),
             peers: linked.collect(),
             routes: routes.collect(),
             refused_frames: peers.refused(),
+            topics: self.topics().collect(),
+            problems,
+            airtime: self.reports.airtime,
+            history_bytes: self.reports.history_bytes,
+            links_max: links.sessions_max() as u64,
+            streams_max: self.reports.streams_max,
+            trusted: Vec::new(),
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use dhlrs_link::LinkInput;
 use dhlrs_path::{NodeName, StoreName};
+use dhlrs_store::Input as StoreInput;
 use dhlrs_store::StrongInput;
-use dhlrs_store::port::Input as StoreInput;
 use dhlrs_wire::{AnyReply, AnyRequest, Refusal, RefusalKind};
 
 use crate::blobs::Blobs;
@@ -51,19 +51,6 @@ impl Step<'_> {
     fn take(&mut self, input: Input) {
         let (now, router) = (self.router.now, &mut self.router);
         match input {
-            Input::Opened {
-                link,
-                capability,
-                side,
-                medium,
-            } => {
-                router.peers.with_links(router.out, |links, outputs| {
-                    links.open(now, link, &capability, side, medium, outputs)
-                });
-                if router.peers.has_access_list() {
-                    router.peers.require_admission(link);
-                }
-            }
             Input::Access(list) => router.peers.set_access(now, list, router.out),
             Input::Administered { id, result } => {
                 router.complete(id, result.map(|reply| AnyReply::Admin(Box::new(reply))))
@@ -92,12 +79,11 @@ impl Step<'_> {
                 call,
                 target,
                 write,
-                extras,
                 cause,
                 timeout_ms,
                 principal,
             } => {
-                let mut write = self.writer.stamped(now, write, extras, cause);
+                let mut write = self.writer.stamped(now, write, cause);
                 write.principal = principal;
                 self.writer
                     .write(router, Origin::Call(call), &target, write, timeout_ms);
@@ -221,18 +207,8 @@ impl Step<'_> {
     /// Executes a request that no store answers.
     fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: AnyRequest) {
         let answer = match request {
-            AnyRequest::Status => Ok(AnyReply::Status(Box::new(self.status()))),
-            AnyRequest::Report { with_problems } => {
-                Ok(AnyReply::Report(Box::new(self.report(with_problems))))
-            }
-            AnyRequest::Topics => Ok(AnyReply::Topics(
-                self.topics().map(|(status, _)| status).collect(),
-            )),
-            AnyRequest::Indexes => {
-                let stores = self.router.stores.iter();
-                Ok(AnyReply::Indexes(
-                    stores.flat_map(|(_, store)| store.indexes()).collect(),
-                ))
+            AnyRequest::Status { is_detailed } => {
+                Ok(AnyReply::Status(Box::new(self.status(is_detailed))))
             }
             AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
             AnyRequest::Roster(store) => Ok(AnyReply::Roster(
@@ -269,7 +245,7 @@ impl Step<'_> {
             | AnyRequest::PruneBlobs { .. }
             | AnyRequest::OpenSession
             | AnyRequest::CloseSession { .. }
-            | AnyRequest::Write { .. }
+            | AnyRequest::Write(_)
             | AnyRequest::Writes(_)
             | AnyRequest::Lock(_)
             | AnyRequest::Read(_)
@@ -287,7 +263,6 @@ impl Step<'_> {
             | AnyRequest::IsReplica
             | AnyRequest::Gap(_)
             | AnyRequest::ChangeLog(_)
-            | AnyRequest::Delegated(_)
             | AnyRequest::SignedAttributions(_)
             | AnyRequest::IsResolved { .. }
             | AnyRequest::Search(_)
@@ -310,7 +285,16 @@ impl Step<'_> {
         let Router {
             now, peers, out, ..
         } = &mut self.router;
+        let opened = match input {
+            LinkInput::Opened { link, .. } => Some(link),
+            _ => None,
+        };
         peers.with_links(out, |links, outputs| links.handle(*now, input, outputs));
+        if let Some(link) = opened
+            && peers.has_access_list()
+        {
+            peers.require_admission(link);
+        }
     }
 
     fn strong_input(&mut self, store: &StoreName, input: StrongInput) {

@@ -2,7 +2,7 @@
 
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::ErrandId;
-use dhlrs_store::port::Output as StoreOutput;
+use dhlrs_store::Output as StoreOutput;
 use dhlrs_wire::AnyRequest;
 
 use crate::client::reactions::{REACTION_TIMEOUT_MS, react};
@@ -72,9 +72,7 @@ impl Step<'_> {
                 self.replication.send(router, &store, link, bytes)
             }
             StoreOutput::Reads(sources) => router.stores.rules_read(now, store, sources),
-            StoreOutput::Shown(source, provenance) => {
-                router.stores.pass_to_readers(now, &source, &provenance)
-            }
+            StoreOutput::Shown(source) => router.stores.pass_to_readers(now, &source),
             StoreOutput::React(reacting) => react(self.writer, router, store, *reacting),
             StoreOutput::Emit {
                 target,
@@ -83,7 +81,7 @@ impl Step<'_> {
                 cause,
             } => {
                 let write = Write::atomic(vec![edit], reason);
-                let write = self.writer.stamped(now, write, Vec::new(), cause);
+                let write = self.writer.stamped(now, write, cause);
                 self.writer.write(
                     router,
                     Origin::Trigger(store),
@@ -100,11 +98,10 @@ impl Step<'_> {
             } => {
                 let write = Write {
                     atomic: false,
+                    extras: Vec::from_iter(fence),
                     ..Write::atomic(edits, Some(format!("records of {store}")))
                 };
-                let write = self
-                    .writer
-                    .stamped(now, write, Vec::from_iter(fence), Vec::new());
+                let write = self.writer.stamped(now, write, Vec::new());
                 let target = StoreAddress::new(router.node().clone(), strong);
                 let origin = Origin::Rule { store, errand };
                 self.writer

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
-use dhlrs_wire::{Delivery, Envelope, Message, Opaque, Refusal, RefusalKind};
+use dhlrs_wire::{Delivery, Message, Refusal, RefusalKind};
 
 /// Maximum number of messages that wait for one neighbour.
 const QUEUED_MESSAGES_MAX: usize = 1_024;
@@ -36,7 +36,7 @@ pub(super) struct SendQueues(BTreeMap<Arc<Peer>, SendQueue>);
 #[derive(Debug, Default)]
 struct SendQueue {
     /// The messages, each with its size in bytes.
-    messages: VecDeque<(Envelope, usize)>,
+    messages: VecDeque<(Message, usize)>,
     bytes: usize,
     /// The neighbour's watches that have to end, because a delivery did not fit into the queue.
     ended: BTreeSet<u64>,
@@ -64,7 +64,7 @@ impl SendQueues {
     pub(super) fn push(
         &mut self,
         peer: &Arc<Peer>,
-        mut message: Envelope,
+        message: Message,
         bytes: usize,
     ) -> Result<(), Unsent> {
         let is_full = self.is_full(peer);
@@ -74,41 +74,40 @@ impl SendQueues {
             queue.messages.push_back((message, bytes));
             return Ok(());
         }
-        if let Some((id, _)) = message.request_timeout() {
-            let message = format!("too many messages are waiting to be sent to {}", peer.name);
-            let refusal = Refusal::new(RefusalKind::Overloaded, message);
-            return Err(Unsent::Request { id, refusal });
-        }
         match message {
-            Envelope::Plain(Message::Deliver { id, .. })
-            | Envelope::Opaque(Opaque::Deliver { id, .. }) => {
+            Message::Request(request) => {
+                let message = format!("too many messages are waiting to be sent to {}", peer.name);
+                let refusal = Refusal::new(RefusalKind::Overloaded, message);
+                return Err(Unsent::Request {
+                    id: request.id,
+                    refusal,
+                });
+            }
+            Message::Deliver { id, .. } => {
                 queue.ended.insert(id);
                 return Err(Unsent::Stream { id });
             }
-            Envelope::Plain(Message::Credit { id, changes }) => {
+            Message::Credit { id, changes } => {
                 let credit = queue.credits.entry(id).or_default();
                 *credit = credit.saturating_add(changes);
             }
-            Envelope::Plain(Message::Cancel { id }) => {
+            Message::Cancel { id } => {
                 queue.credits.remove(&id);
                 queue.cancels.insert(id);
             }
-            Envelope::Plain(Message::Reply { id, .. })
-            | Envelope::Opaque(Opaque::Reply { id, .. })
-                if queue.unanswered.len() < UNANSWERED_MAX =>
-            {
+            Message::Reply { id, .. } if queue.unanswered.len() < UNANSWERED_MAX => {
                 queue.unanswered.insert(id);
                 // The answer may be the beginning of a stream.
                 return Err(Unsent::Stream { id });
             }
             // A new announcement is sent when the queue is empty.
-            Envelope::Plain(_) | Envelope::Opaque(_) => {}
+            _ => {}
         }
         Ok(())
     }
 
     /// Removes and returns the next message to a neighbour.
-    pub(super) fn pop(&mut self, peer: &Peer) -> Option<Envelope> {
+    pub(super) fn pop(&mut self, peer: &Peer) -> Option<Message> {
         let queue = self.0.get_mut(peer)?;
         if let Some((message, bytes)) = queue.messages.pop_front() {
             queue.bytes -= bytes;
@@ -119,7 +118,7 @@ impl SendQueues {
                 RefusalKind::Timeout,
                 "the answer was dropped: the link's send queue was full",
             );
-            return Some(Envelope::answer(id, Err(refusal.with_unknown_outcome())));
+            return Some(Message::answer(id, Err(refusal.with_unknown_outcome())));
         }
         if let Some(id) = queue.ended.pop_first() {
             let message =
@@ -130,13 +129,13 @@ impl SendQueues {
             ));
         }
         if let Some((id, changes)) = queue.credits.pop_first() {
-            return Some(Message::Credit { id, changes }.into());
+            return Some(Message::Credit { id, changes });
         }
         let id = queue.cancels.pop_first()?;
-        Some(Message::Cancel { id }.into())
+        Some(Message::Cancel { id })
     }
 
-    pub(super) fn put_back(&mut self, peer: &Arc<Peer>, message: Envelope) {
+    pub(super) fn put_back(&mut self, peer: &Arc<Peer>, message: Message) {
         let queue = self.0.entry(peer.clone()).or_default();
         let bytes = message.encode().map_or(0, |bytes| bytes.len());
         queue.bytes += bytes;
@@ -149,7 +148,7 @@ impl SendQueues {
 }
 
 /// Returns the message that ends a neighbour's watch.
-pub(crate) fn stream_end(id: u64, refusal: Refusal) -> Envelope {
+pub(crate) fn stream_end(id: u64, refusal: Refusal) -> Message {
     let delivery = Box::new(Delivery::Ended(Box::new(refusal)));
-    Message::Deliver { id, delivery }.into()
+    Message::Deliver { id, delivery }
 }

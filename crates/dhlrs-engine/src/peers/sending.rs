@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_link::{Peer, SendErrorKind};
-use dhlrs_wire::{Envelope, Message, Opaque, Refusal, RefusalKind};
+use dhlrs_wire::{Message, Refusal, RefusalKind};
 
 use crate::peers::Peers;
 use crate::peers::lane::PieceOf;
@@ -21,18 +21,25 @@ impl Peers {
         &mut self,
         now: Time,
         peer: &Arc<Peer>,
-        message: Envelope,
+        mut message: Message,
         out: &mut Vec<Output>,
     ) -> Result<(), Unsent> {
         let bytes = match message.encode() {
             Ok(bytes) => bytes,
+            Err(_)
+                if let Message::Reply {
+                    result: Ok(reply), ..
+                } = &mut message
+                    && reply.drop_details() =>
+            {
+                return self.send(now, peer, message, out);
+            }
             Err(error) => {
                 let refusal = Refusal::new(RefusalKind::TooLarge, error);
                 return self.refuse(now, peer, message, refusal, out);
             }
         };
-        if let Some((of, piece_bytes)) = piece_of(&message).filter(|_| self.suits_thin_lines(peer))
-        {
+        if let Some((of, piece_bytes)) = piece_of(&message) {
             if !self.slicing.push(peer, of, bytes, piece_bytes) {
                 let why = format!("too many pieces are waiting to be sent to {}", peer.name);
                 return self.refuse(
@@ -51,7 +58,7 @@ impl Peers {
             return Ok(());
         }
         // Once the queue has room, the neighbour receives the routes that are current at that time.
-        if matches!(message, Envelope::Plain(Message::Announce(_)))
+        if matches!(message, Message::Announce(_))
             && self.queues.is_full(peer)
             && let Some(neighbour) = self.connected.get_mut(&peer.name)
         {
@@ -65,7 +72,7 @@ impl Peers {
         &mut self,
         now: Time,
         peer: &Arc<Peer>,
-        message: &Envelope,
+        message: &Message,
         out: &mut Vec<Output>,
     ) -> bool {
         match message.encode() {
@@ -87,12 +94,14 @@ impl Peers {
         out: &mut Vec<Output>,
     ) {
         while let Some(mut message) = self.queues.pop(peer) {
-            if let Some((id, timeout_ms)) = message.request_timeout() {
+            if let Message::Request(request) = &mut message {
                 // The time in this queue counts against the timeout of the next processes on the route.
-                let Some(left_ms) = left_ms(id) else {
+                let Some(left_ms) = left_ms(request.id) else {
                     continue;
                 };
-                *timeout_ms = u32::try_from(left_ms).unwrap_or(u32::MAX).min(*timeout_ms);
+                request.timeout_ms = u32::try_from(left_ms)
+                    .unwrap_or(u32::MAX)
+                    .min(request.timeout_ms);
             }
             if !self.try_send(now, peer, &message, out) {
                 return self.queues.put_back(peer, message);
@@ -110,9 +119,12 @@ impl Peers {
 
     /// Sends the slices and their answers that are due, while the neighbour's session has room.
     pub(super) fn send_slices(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Vec<Output>) {
-        while let Some(message) = self.slicing.next(now.monotonic_ms, peer) {
-            if !self.transmit(now, peer, message.encode(), out) {
-                return self.slicing.put_back(peer, message);
+        while let Some(slice) = self.slicing.next(now.monotonic_ms, peer) {
+            let message = Message::Slice(slice);
+            if !self.try_send(now, peer, &message, out)
+                && let Message::Slice(slice) = message
+            {
+                return self.slicing.put_back(peer, slice);
             }
         }
     }
@@ -150,20 +162,19 @@ impl Peers {
         &mut self,
         now: Time,
         peer: &Arc<Peer>,
-        mut message: Envelope,
+        message: Message,
         refusal: Refusal,
         out: &mut Vec<Output>,
     ) -> Result<(), Unsent> {
-        if let Some((id, _)) = message.request_timeout() {
-            return Err(Unsent::Request { id, refusal });
-        }
         match message {
-            Envelope::Plain(Message::Reply { id, result: Ok(_) })
-            | Envelope::Opaque(Opaque::Reply { id, .. }) => {
-                self.send(now, peer, Envelope::answer(id, Err(refusal)), out)
+            Message::Request(request) => Err(Unsent::Request {
+                id: request.id,
+                refusal,
+            }),
+            Message::Reply { id, result: Ok(_) } => {
+                self.send(now, peer, Message::answer(id, Err(refusal)), out)
             }
-            Envelope::Plain(Message::Deliver { id, .. })
-            | Envelope::Opaque(Opaque::Deliver { id, .. }) => {
+            Message::Deliver { id, .. } => {
                 self.send(now, peer, stream_end(id, refusal), out)?;
                 Err(Unsent::Stream { id })
             }
@@ -176,10 +187,10 @@ impl Peers {
 }
 
 /// If a message carries a blob piece, returns the request that the piece belongs to, and the piece's size.
-fn piece_of(message: &Envelope) -> Option<(PieceOf, usize)> {
+fn piece_of(message: &Message) -> Option<(PieceOf, usize)> {
     let of = match message {
-        Envelope::Plain(Message::Request(request)) => PieceOf::Request(request.id),
-        Envelope::Plain(Message::Reply { id, .. }) => PieceOf::Reply(*id),
+        Message::Request(request) => PieceOf::Request(request.id),
+        Message::Reply { id, .. } => PieceOf::Reply(*id),
         _ => return None,
     };
     Some((of, message.piece_bytes()?))

@@ -202,7 +202,7 @@ impl Replication {
             let contact = LastContact {
                 node: link.peer.name.clone(),
                 wall_ms: now.wall_ms,
-                level: link.level,
+                level: dhlrs_link::VERSION,
                 state: store.contact_state(id),
             };
             self.roster.note((name.clone(), link.peer.key), contact);

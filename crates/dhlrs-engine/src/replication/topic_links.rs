@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_store::port::Input as StoreInput;
+use dhlrs_store::Input as StoreInput;
 use dhlrs_store::{Gossip, Neighbour};
 use dhlrs_wire::AnyAnswer;
 

@@ -5,7 +5,7 @@ use dhlrs_wire::access::{Right, writable_paths};
 use dhlrs_wire::{AnyRequest, HOPS_MAX, Refusal, RefusalKind, RequestEffect};
 
 use crate::requests::origin::Origin;
-use crate::requests::{Body, NewRequest, Router};
+use crate::requests::{NewRequest, Router};
 
 const AS_ADMIN: &str = "act as an admin: that needs a direct link, and a line `KEY admin` or, without --require-auth, a listener on loopback";
 
@@ -24,7 +24,7 @@ impl Router<'_> {
                 format!("at {}, the key {} may not {what}", self.node(), peer.key),
             )
         };
-        if let Some(AnyRequest::Admin(admin)) = request.body.known() {
+        if let AnyRequest::Admin(admin) = &request.body {
             let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
             return match ends_here && (request.is_of_admin || is_own_enrolment) {
                 true => Ok(()),
@@ -42,20 +42,23 @@ impl Router<'_> {
             sight: Some(sight), ..
         } = &request.origin
         {
-            let known = request
-                .body
-                .known()
-                .ok_or_else(|| Refusal::cannot_decode(self.node(), "the request"))?;
-            if let Err(what) = sight.limit.check(known, request.store.as_ref(), ends_here)
+            if let Err(what) = sight
+                .limit
+                .check(&request.body, request.store.as_ref(), ends_here)
                 && !(ends_here && self.is_upload_of_granted_copy(peer, request))
             {
                 return Err(denied(&what));
             }
-            if let (Body::Known(known), Some(store)) = (&mut request.body, &request.store) {
+            if let Some(store) = &request.store {
                 let ruled = self.stores.iter().filter(|(_, store)| store.has_rules());
                 sight
                     .limit
-                    .check_reasons(known, store, ends_here, ruled.map(|(name, _)| name))
+                    .check_reasons(
+                        &mut request.body,
+                        store,
+                        ends_here,
+                        ruled.map(|(name, _)| name),
+                    )
                     .map_err(denied)?;
             }
             request.source = sight

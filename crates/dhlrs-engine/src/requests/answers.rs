@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use dhlrs_link::Peer;
 use dhlrs_path::StoreName;
+use dhlrs_store::Input as StoreInput;
 use dhlrs_store::RequestId;
-use dhlrs_store::port::Input as StoreInput;
-use dhlrs_wire::{
-    AnyAnswer, AnyReply, Delivery, Envelope, Message, REPLACED_LEVEL, Refusal, RefusalKind,
-};
+use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, Message, Refusal, RefusalKind};
 
 use crate::peers::lane::PieceOf;
 use crate::peers::send_queue::stream_end;
@@ -47,30 +45,13 @@ impl Router<'_> {
     }
 
     /// Passes an answer to the origin of its request.
-    pub(crate) fn answer(&mut self, origin: Origin, result: AnyAnswer) {
-        let mut result = result.map(|reply| match reply {
-            AnyReply::NotedPage(page, _) if !origin.wants_details() => AnyReply::Page(page),
-            reply => reply,
-        });
+    pub(crate) fn answer(&mut self, origin: Origin, mut result: AnyAnswer) {
         match origin {
-            Origin::Link {
-                peer,
-                id,
-                sight,
-                wants_details,
-            } => {
+            Origin::Link { peer, id, sight } => {
                 if let Some(sight) = sight {
                     sight.answer(&peer, &mut result);
                 }
-                if wants_details {
-                    return self.send(&peer, Envelope::detailed_answer(id, result));
-                }
-                if let Ok(AnyReply::Written(written)) = &mut result
-                    && self.peers.links().level(&peer) < Some(REPLACED_LEVEL)
-                {
-                    written.replaced.clear();
-                }
-                self.send(&peer, Envelope::answer(id, result));
+                self.send(&peer, Message::answer(id, result));
             }
             Origin::Call(call) => self.out.push(Output::Answer { call, result }),
             Origin::Store { store, errand } | Origin::Rule { store, errand } => {
@@ -102,9 +83,7 @@ impl Router<'_> {
             table.remove(id);
         }
         match origin {
-            Origin::Link {
-                peer, id, sight, ..
-            } => {
+            Origin::Link { peer, id, sight } => {
                 let mut delivery = Box::new(delivery);
                 if let Some(sight) = sight {
                     sight.delivery(&mut delivery);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use dhlrs_path::StoreName;
-use dhlrs_store::port::Input;
+use dhlrs_store::Input;
 use dhlrs_store::{Caller, RequestId};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind, WriteOutcome};

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_store::port::Input as StoreInput;
+use dhlrs_store::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
 use dhlrs_wire::{
-    AnyRequest, DETAILS_LEVEL, DelegatedWrites, Envelope, Extra, Opaque, Refusal, RefusalKind,
-    RequestMessage, RequestTarget, SERIES_LEVEL,
+    AnyRequest, BlobRequest, ClaimedPrincipal, Message, Refusal, RefusalKind, RequestMessage,
+    RequestTarget,
 };
 
 use crate::port::CallId;
 use crate::port::member::ANY;
 use crate::requests::origin::Origin;
 use crate::requests::pending::{Binding, Destination};
-use crate::requests::{Body, Event, NewRequest, Router};
+use crate::requests::{Event, NewRequest, Router};
 
 /// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
 const GRACE_MS: u64 = 1_000;
@@ -43,7 +43,7 @@ impl Router<'_> {
                 .next_hop(target)
                 .ok_or_else(|| self.no_route(target))?;
             if let Some(limit) = self.peers.trust(peer).limit() {
-                limit.check_delivery(peer, request.body.known(), request.store.as_ref())?;
+                limit.check_delivery(peer, &request.body, request.store.as_ref())?;
             }
             let binding = match target.process() {
                 ANY => Binding::AnyMember(target.clone()),
@@ -75,24 +75,11 @@ impl Router<'_> {
         Ok(Some((leader.peer.clone(), Binding::Leader(store.clone()))))
     }
 
-    fn pass_on(&mut self, mut request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
-        if let Body::Known(AnyRequest::Write { extras, .. }) = &mut request.body
-            && !extras.is_empty()
-            && self.peers.links().level(peer) < Some(SERIES_LEVEL)
-        {
-            extras.retain(|extra| !matches!(extra, Extra::Series(_)));
-        }
+    fn pass_on(&mut self, request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
         let facts = request.body.facts();
-        if !self.peers.accepts(peer, facts.level) {
-            return self.answer(
-                request.origin,
-                Err(Refusal::cannot_decode(&peer.name, "the request")),
-            );
-        }
-        let is_patient = !request.origin.has_deadline() || request.body.is_transfer();
-        let asks_for_details = request.origin.wants_details()
-            && request.body.known().is_some_and(AnyRequest::has_details)
-            && self.peers.links().level(peer) >= Some(DETAILS_LEVEL);
+        // For a part of an attachment, the caller's timeout limits only the time without progress.
+        let is_transfer = matches!(&request.body, AnyRequest::Blob(blob) if !matches!(**blob, BlobRequest::Find(_)));
+        let is_patient = !request.origin.has_deadline() || is_transfer;
         let place = Destination::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
         if let Binding::AnyMember(target) = &binding
@@ -101,51 +88,37 @@ impl Router<'_> {
             self.requests.probes.begin(self.now, target, peer);
         }
         self.requests.pending.bind(id, binding, is_patient);
-        if let Some(AnyRequest::Lock(_)) = request.body.known() {
+        if let AnyRequest::Lock(_) = request.body {
             self.requests.pending.note_lock(id);
         }
-        let head = RequestMessage {
+        let principal = match (&request.body, &request.store) {
+            (AnyRequest::Write(_) | AnyRequest::Writes(_) | AnyRequest::Lock(_), Some(store))
+                if self.is_member(peer) =>
+            {
+                Some(Box::new(ClaimedPrincipal::new(
+                    request.principal.as_deref(),
+                    store,
+                )))
+            }
+            _ => None,
+        };
+        let message = RequestMessage {
             id,
             source: request.source,
             target: request.target,
             store: request.store,
             hops: request.hops,
             timeout_ms: u32::try_from(request.timeout_ms).unwrap_or(u32::MAX),
-            request: (),
+            principal,
+            request: request.body,
         };
-        let body = match request.body {
-            Body::Known(known) if self.is_member(peer) && self.passes_principals(peer) => {
-                Body::Known(DelegatedWrites::wrap(
-                    known,
-                    request.principal.as_deref(),
-                    head.store.as_ref(),
-                ))
-            }
-            body => body,
-        };
-        let message = match body {
-            Body::Known(request) if asks_for_details => Envelope::detailed_request(head, request),
-            Body::Known(request) => Envelope::request(head, request),
-            Body::Unknown(body) => {
-                let head = Box::new(head);
-                Ok(Opaque::Request { head, body }.into())
-            }
-        };
-        match message {
-            Ok(message) => self.send(peer, message),
-            Err(error) => self.complete(id, Err(Refusal::new(RefusalKind::TooLarge, error))),
-        }
+        self.send(peer, Message::Request(Box::new(message)));
     }
 
     fn execute(&mut self, new: NewRequest) {
         let (origin, source, store, timeout_ms) =
             (new.origin, new.source, new.store, new.timeout_ms);
-        let Body::Known(request) = new.body else {
-            return self.answer(
-                origin,
-                Err(Refusal::cannot_decode(self.node(), "the request")),
-            );
-        };
+        let request = new.body;
         self.requests.last.note(&request, store.as_ref(), &source);
         let facts = request.facts();
         let place = match self.local_place(store.as_ref(), facts.target) {

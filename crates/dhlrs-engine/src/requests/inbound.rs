@@ -1,26 +1,19 @@
-//! The requests and answers that neighbours send. Messages from newer builds are relayed using only their header.
+//! The requests and answers that neighbours send.
 
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
-use dhlrs_path::NodeName;
-use dhlrs_wire::{
-    AnyReply, AnyRequest, HOPS_MAX, Opaque, RELAY_LEVEL, Refusal, RefusalKind, RequestMessage,
-};
+
+use dhlrs_wire::{HOPS_MAX, Message, Refusal, RefusalKind, RequestMessage, Undecodable, WireError};
 
 use crate::access::Sight;
 use crate::peers::lane::PieceOf;
 use crate::requests::origin::Origin;
 use crate::requests::pending::Destination;
-use crate::requests::{Body, NewRequest, Router};
+use crate::requests::{NewRequest, Router};
 
 impl Router<'_> {
-    pub(crate) fn request_from(
-        &mut self,
-        peer: &Arc<Peer>,
-        message: RequestMessage<Body>,
-        wants_details: bool,
-    ) {
+    pub(crate) fn request_from(&mut self, peer: &Arc<Peer>, message: RequestMessage) {
         if self
             .requests
             .pending
@@ -39,27 +32,15 @@ impl Router<'_> {
                 ends_here: self.answers_to(&message.target),
             })
         });
-        let own = || Some(trust.principal.clone());
-        let (body, principal) = match message.request {
-            Body::Known(AnyRequest::Delegated(writes)) => {
-                let (request, claimed) = writes.into_parts();
-                let principal = if self.is_member(peer) {
-                    claimed.map(Arc::new)
-                } else {
-                    own()
-                };
-                (Body::Known(request), principal)
-            }
-            // An earlier member passes on its callers' writes under the cluster's key.
-            body if self.is_member(peer) && !self.passes_principals(peer) => (body, None),
-            body => (body, own()),
+        let principal = match message.principal {
+            Some(claim) if self.is_member(peer) => claim.into_principal().map(Arc::new),
+            _ => Some(trust.principal.clone()),
         };
         let mut request = NewRequest {
             origin: Origin::Link {
                 peer: peer.clone(),
                 id: message.id,
                 sight,
-                wants_details,
             },
             principal,
             is_of_neighbour,
@@ -70,7 +51,7 @@ impl Router<'_> {
             target: message.target,
             store: message.store,
             hops: message.hops,
-            body,
+            body: message.request,
             timeout_ms: message.timeout_ms.into(),
         };
         if let Err(refusal) = self.admit(peer, &mut request) {
@@ -101,38 +82,24 @@ impl Router<'_> {
         pending.is_some_and(|pending| matches!(&pending.place, Destination::Peer(at) if at == peer))
     }
 
-    /// Handles an encoded reply. Only the requesting process and the direct neighbour of a limited key decode it.
-    pub(crate) fn complete_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
-        let pending = self.requests.pending.get(local_id);
-        let Some(pending) = pending.filter(|pending| !pending.streaming) else {
-            return;
-        };
-        if !matches!(pending.origin, Origin::Link { sight: None, .. })
-            && let Some(reply) = AnyReply::decode(&body)
-        {
-            return self.complete(local_id, Ok(reply));
-        }
-        match self.opaque_receiver(&pending.origin) {
-            Ok((peer, id)) => {
-                self.requests.pending.remove(local_id);
-                self.send(&peer, Opaque::Reply { id, body });
+    /// Fails the request that an undecodable message belongs to.
+    pub(crate) fn undecodable_from(
+        &mut self,
+        peer: &Arc<Peer>,
+        header: Undecodable,
+        error: &WireError,
+    ) {
+        match header {
+            Undecodable::Request { id } => {
+                let refusal = Refusal::cannot_decode(self.node(), "the request", error);
+                self.send(peer, Message::answer(id, Err(refusal)));
             }
-            Err(too_old) => self.fail(local_id, Refusal::cannot_decode(&too_old, "the answer")),
-        }
-    }
-
-    /// Relays a stream delivery that only a newer build can decode.
-    pub(crate) fn deliver_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
-        let pending = self.requests.pending.get(local_id);
-        let Some(pending) = pending.filter(|pending| pending.streaming) else {
-            return;
-        };
-        match self.opaque_receiver(&pending.origin) {
-            Ok((peer, id)) => self.send(&peer, Opaque::Deliver { id, body }),
-            Err(too_old) => self.abort(
-                local_id,
-                Refusal::cannot_decode(&too_old, "a piece of the stream"),
-            ),
+            Undecodable::Reply { id } | Undecodable::Deliver { id }
+                if self.was_sent_to(peer, id) =>
+            {
+                self.abort(id, Refusal::cannot_decode(self.node(), "the answer", error));
+            }
+            Undecodable::Reply { .. } | Undecodable::Deliver { .. } => {}
         }
     }
 
@@ -147,25 +114,5 @@ impl Router<'_> {
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
         Ok(())
-    }
-
-    /// Returns the neighbour to which an undecoded answer is relayed, and that neighbour's id for the request.
-    ///
-    /// # Errors
-    ///
-    /// If the receiving process is too old for opaque answers, the error is that process's name.
-    fn opaque_receiver(&self, origin: &Origin) -> Result<(Arc<Peer>, u64), NodeName> {
-        match origin {
-            Origin::Link {
-                peer,
-                id,
-                sight: None,
-                ..
-            } if self.peers.accepts(peer, RELAY_LEVEL) => Ok((peer.clone(), *id)),
-            Origin::Link {
-                peer, sight: None, ..
-            } => Err(peer.name.clone()),
-            _ => Err(self.node().clone()),
-        }
     }
 }

@@ -27,7 +27,7 @@ impl LastRequest {
 
 fn kind_and_path(request: &AnyRequest) -> (&'static str, &str) {
     match request {
-        AnyRequest::Write { intent, .. } => ("a write", first_path(intent)),
+        AnyRequest::Write(intent) => ("a write", first_path(intent)),
         AnyRequest::Writes(intents) => {
             ("writes that begin", intents.first().map_or("", first_path))
         }
@@ -42,9 +42,7 @@ fn kind_and_path(request: &AnyRequest) -> (&'static str, &str) {
         AnyRequest::History(history) => ("a read of history", history.path.as_str()),
         AnyRequest::ExpiringPaths { path, .. } => ("a read of deadlines", path.as_str()),
         AnyRequest::Changes { .. } | AnyRequest::NextChanges(_) => ("a request of a mirror", ""),
-        AnyRequest::Status | AnyRequest::Report { .. } | AnyRequest::Feeds { .. } => {
-            ("a request for the status", "")
-        }
+        AnyRequest::Status { .. } | AnyRequest::Feeds { .. } => ("a request for the status", ""),
         AnyRequest::Checkpoint | AnyRequest::MarkCheckpoint { .. } => {
             ("a request for a checkpoint", "")
         }

@@ -20,8 +20,6 @@ pub(crate) enum Origin {
         id: u64,
         /// The filter for the answers. `None`: the neighbour's key is not limited.
         sight: Option<Arc<Sight>>,
-        /// Whether the request has asked for details.
-        wants_details: bool,
     },
     /// A call by this process's own code.
     Call(CallId),
@@ -97,14 +95,6 @@ impl Origin {
         match self {
             Self::Call(call) | Self::Part(Requester::Watch { call, .. }) => Some(*call),
             _ => None,
-        }
-    }
-
-    /// Whether outcomes and notes reach a caller who can use them.
-    pub(super) const fn wants_details(&self) -> bool {
-        match self {
-            Self::Link { wants_details, .. } => *wants_details,
-            other => matches!(other, Self::Call(_) | Self::Part(Requester::Outbox(_))),
         }
     }
 

@@ -6,7 +6,7 @@ use dhlrs_bag::{BagNode, Tree};
 use dhlrs_path::{Pattern, StoreName};
 use dhlrs_store::RequestId;
 use dhlrs_store::cluster_layout::MAPS;
-use dhlrs_store::port::{Input, Output};
+use dhlrs_store::{Input, Output};
 use dhlrs_wire::{AnyReply, AnyRequest, Note, NoteKind, SEARCH_FIELDS_MAX, Search};
 
 use super::table::Table;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_rules::FunctionOptions;
-use dhlrs_store::port::Input;
-use dhlrs_store::{Provenance, Role, Source, Store, StoreCatalog, stores_behind};
+use dhlrs_store::Input;
+use dhlrs_store::{Role, Source, Store, StoreCatalog, stores_behind};
 
 use crate::stores::Stores;
 
@@ -62,25 +62,19 @@ impl Stores {
         self.reads.insert(reader.clone(), stores);
         self.share_catalog();
         let open = self.followed_by(&reader).map(|(_, store)| store);
-        let mut sources: Vec<_> = open
-            .filter_map(|store| Some((store.source()?, store.provenance())))
-            .collect();
+        let mut sources: Vec<_> = open.filter_map(Store::source).collect();
         // Only a common source aligns two rule stores, so it must arrive first. A rule store follows more stores than
         // any of its sources.
-        sources.sort_by_key(|(source, _)| self.follows.get(&source.store).map_or(0, BTreeSet::len));
+        sources.sort_by_key(|source| self.follows.get(&source.store).map_or(0, BTreeSet::len));
         // The readers of this rule store also track this store's sources. They must not skip the revisions that are
         // still queued.
         let mut receivers = self.followers(&reader);
         receivers.push(reader.clone());
         for receiver in receivers {
             let known = followed.get(&receiver).filter(|_| receiver != reader);
-            for (source, provenance) in &sources {
+            for source in &sources {
                 if known.is_none_or(|known| !known.contains(&source.store)) {
-                    self.input(
-                        now,
-                        &receiver,
-                        Input::Source(Box::new(source.clone()), provenance.clone()),
-                    );
+                    self.input(now, &receiver, Input::Source(Box::new(source.clone())));
                 }
             }
         }
@@ -101,17 +95,13 @@ impl Stores {
     }
 
     /// Passes the new content of a store to the rule stores that read it.
-    pub(crate) fn pass_to_readers(&mut self, now: Time, source: &Source, provenance: &Provenance) {
+    pub(crate) fn pass_to_readers(&mut self, now: Time, source: &Source) {
         let catch_up = self.get(&source.store).map(Store::catch_up);
         for reader in self.followers(&source.store) {
             if let (Some(store), Some(catch_up)) = (self.get_mut(&reader), catch_up) {
                 store.note_catch_up(&source.store, catch_up);
             }
-            self.input(
-                now,
-                &reader,
-                Input::Source(Box::new(source.clone()), provenance.clone()),
-            );
+            self.input(now, &reader, Input::Source(Box::new(source.clone())));
         }
     }
 

@@ -6,7 +6,7 @@
 )]
 
 mod blobs;
-mod levels;
+mod relaying;
 mod resuming;
 mod rights;
 mod wires;

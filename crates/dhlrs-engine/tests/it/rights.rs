@@ -27,7 +27,7 @@ fn try_all(line: &str, may: impl Fn(Need, usize, &str) -> bool) -> Net {
         (FAR, "closed"),
     ] {
         for (need, mut request) in requests::all() {
-            if let AnyRequest::Write { intent, .. } = &mut request {
+            if let AnyRequest::Write(intent) = &mut request {
                 intent.msg_id.session = net.session(GUEST, to, store);
             }
             let named = (!matches!(need, Need::AnyLine | Need::Admin)).then_some(store);
@@ -215,7 +215,7 @@ fn the_name_of_another_gives_neither_its_sessions_nor_its_cursors_nor_its_reques
             );
             net.ask(OTHER, at, Some("open"), request).unwrap();
         }
-        let answer = net.ask(at, OTHER, None, AnyRequest::Status);
+        let answer = net.ask(at, OTHER, None, AnyRequest::Status { is_detailed: false });
         assert!(matches!(answer, Ok(AnyReply::Status(status)) if status.key == net::key(OTHER)));
         assert!(!net.has_received("SECRET"));
     }
@@ -231,7 +231,7 @@ fn a_key_gets_requests_only_under_the_name_in_its_line() {
         let mut net = Net::new("guest/main", &format!("{name} write open"));
         for from in [GATE, FAR] {
             assert_eq!(
-                refusal(&net.ask(from, GUEST, None, AnyRequest::Status)),
+                refusal(&net.ask(from, GUEST, None, AnyRequest::Status { is_detailed: false })),
                 refused
             );
         }
@@ -250,14 +250,9 @@ fn the_events_of_a_reader_are_dropped_and_reported() {
         assert!(net.tree(GUEST, "open", "later").contains("gate"));
         assert_eq!(net.tree(GATE, "open", "new").contains("guest"), is_taken);
         assert_eq!(net.tree(GATE, "closed", "new"), "None");
-        let Ok(AnyReply::Report(report)) = net.ask(
-            GATE,
-            GATE,
-            None,
-            AnyRequest::Report {
-                with_problems: true,
-            },
-        ) else {
+        let Ok(AnyReply::Status(report)) =
+            net.ask(GATE, GATE, None, AnyRequest::Status { is_detailed: true })
+        else {
             panic!("no report")
         };
         let has = |kind| {

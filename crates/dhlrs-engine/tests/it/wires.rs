@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Config, Engine, Input, Local, Output};
+use dhlrs_engine::{CallId, Config, Engine, Input, Output, Turn};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
-use dhlrs_link::{ChannelProperties, EndingKind, LinkId, LinkInput, Peer, Side};
+use dhlrs_link::{ChannelProperties, EndingKind, LinkId, LinkInput, Medium, Peer, Side};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs};
 use dhlrs_store::{Authority, Replication};
@@ -113,6 +113,7 @@ impl Wires {
             let capability = STREAM;
             let opened = LinkInput::Opened {
                 link,
+                medium: Medium::Local,
                 capability,
                 side,
             };
@@ -148,20 +149,21 @@ impl Wires {
     pub(crate) fn ask_of(&mut self, process: usize, target: usize, request: BlobRequest) -> CallId {
         self.last += 1;
         let call = CallId(self.last);
-        let local = Local::Request {
+        let input = Input::Request {
+            is_default_timeout: false,
             call,
             node: name(target),
             store: Some("field".parse().unwrap()),
             request: Request::Blob(Box::new(request)),
             timeout_ms: 60_000,
         };
-        self.inputs.push_back((process, Input::Local(local)));
+        self.inputs.push_back((process, input));
         call
     }
 
     /// A call waits no more.
     pub(crate) fn cancel(&mut self, process: usize, call: CallId) {
-        let cancel = Input::Local(Local::Cancel { call });
+        let cancel = Input::Cancel { call };
         self.inputs.push_back((process, cancel));
     }
 
@@ -181,7 +183,7 @@ impl Wires {
         };
         let process = &mut self.processes[at];
         let mut outputs = Vec::new();
-        process.engine.handle(now, input, &mut outputs);
+        process.engine.step(now, input, Turn::Ends, &mut outputs);
         for output in outputs {
             match output {
                 Output::Send { link, frame } => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_json::{Names, feeds_value, report_value, store_value};
+use dhlrs_json::{Names, feeds_value, status_value, store_value};
 use dhlrs_node::{Error, MemoryLimit, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::access::{Principal, Right};
@@ -78,8 +78,8 @@ pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<R
 pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Response, Failure> {
     let report = node.report_of(None, shows_names).await?;
     let mut waiting = Vec::new();
-    for (status, store) in report.stores().filter(|(_, store)| !store.is_ready()) {
-        waiting.push(json!({ "name": status.name, "state": status.state, "phase": store.phase }));
+    for store in report.stores.iter().filter(|store| !store.is_ready()) {
+        waiting.push(json!({ "name": store.name, "state": store.state, "phase": store.phase }));
     }
     let mut body = json!({ "ready": waiting.is_empty() });
     let status = if waiting.is_empty() {
@@ -106,10 +106,9 @@ pub(super) async fn numbers(node: &NodeHandle) -> Result<Json, Failure> {
 }
 
 async fn gather(node: &NodeHandle, with_feeds: bool) -> Result<Json, Failure> {
-    let report = node.with_backlogs(node.report_of(None, true).await?).await;
-    let mut report = node.with_indexes(report).await;
-    report.trusted = node.trusted();
-    let (status, mut document) = (&report.status, report_value(&report));
+    let mut status = node.report_of(None, true).await?;
+    status.trusted = node.trusted();
+    let mut document = status_value(&status);
     let links = node.links();
     for (peer, row) in status.peers.iter().zip(rows_of(&mut document, "peers")) {
         row["transport"] = json!(links.get(&peer.node));
@@ -118,7 +117,7 @@ async fn gather(node: &NodeHandle, with_feeds: bool) -> Result<Json, Failure> {
         status
             .stores
             .iter()
-            .map(|store| details(node, status, store, with_feeds)),
+            .map(|store| details(node, &status, store, with_feeds)),
     )
     .await;
     for (details, row) in details.into_iter().zip(rows_of(&mut document, "stores")) {

@@ -122,7 +122,7 @@ pub(crate) async fn remove(
         r#"{{"removed":{},"changed":{},"notes":{}{}}}"#,
         removed.records,
         removed.changed,
-        json!(removed.notes),
+        json!(dhlrs_wire::Note::messages(&removed.note_details)),
         dhlrs_json::notes_member("note_details", &removed.note_details)
     ))
 }

@@ -57,17 +57,18 @@ impl Leaders {
             }
             known.asked = Some(Instant::now());
         }
-        let Ok(report) = Box::pin(node.report_of(None, false)).await else {
+        let Ok(report) = Box::pin(node.status_of(None)).await else {
             return;
         };
-        let others = report.stores().filter_map(|(status, store)| {
+        let others = report.stores.iter().filter_map(|store| {
             let leader = store.cluster.as_ref()?.leader.as_ref()?;
-            (leader != node.name()).then(|| (status.name.clone(), encoded(leader.as_str())))
+            (leader != node.name()).then(|| (store.name.clone(), encoded(leader.as_str())))
         });
         let mut known = lock(&self.0);
         known.by_store = others.collect();
         known.is_no_member = report
-            .stores()
-            .all(|(status, _)| status.authority != "strong");
+            .stores
+            .iter()
+            .all(|store| store.authority != "strong");
     }
 }

@@ -157,7 +157,7 @@ fn a_message_fits_at_the_limit_and_not_one_byte_above() {
     assert_eq!(err.kind(), SendErrorKind::TooLarge);
     assert_eq!(
         err.to_string(),
-        "message too large: 1048545 bytes, limit 1048544"
+        "message too large: 1048065 bytes, limit 1048064"
     );
     let at = above.slice(1..);
     for _ in 0..20 {

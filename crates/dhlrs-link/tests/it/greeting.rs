@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey, Signer};
 use dhlrs_link::{
-    Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Party, Side, VERSION,
+    Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Medium, Party, Side, VERSION,
 };
 
 use crate::wire::{
@@ -155,6 +155,7 @@ fn hears(frames: &[Bytes]) -> World {
             link,
             capability: stream(),
             side: open(),
+            medium: Medium::Local,
         },
     );
     for bytes in frames {
@@ -169,49 +170,68 @@ fn hears(frames: &[Bytes]) -> World {
     world
 }
 
-#[test]
-fn another_version_is_refused_with_both_numbers() {
-    let hello = &connected().ends[0].frames_sent[0];
-    for theirs in [0, 2, 99] {
-        let mut hello = hello.to_vec();
-        // The byte after the kind and the four of the protocol's mark.
-        hello[5] = theirs;
-        // The remaining bytes are specific to that version and must not matter.
-        hello.truncate(9);
-        let world = hears(&[hello.into()]);
-        let theirs = u32::from(theirs);
-        world.ended(
-            1,
-            EndingKind::Version {
-                ours: VERSION,
-                theirs,
-            },
-        );
-        assert!(world.ending(1).message.contains("upgrade the older one"));
-        assert_eq!(world.ends[1].frames_sent.len(), 1);
-    }
+/// Gives the greetings that end `to` receives another version. `None` removes the version's mark.
+fn state_version(world: &mut World, to: usize, version: Option<u16>) {
+    world.relay = Some(Box::new(move |at, frame| {
+        let mut frame = frame.to_vec();
+        let mark = frame.windows(6).rposition(|bytes| bytes == b"dhlrs+");
+        match (mark.filter(|_| at == to), version) {
+            (Some(mark), Some(version)) => {
+                frame[mark + 6..mark + 8].copy_from_slice(&version.to_le_bytes())
+            }
+            (Some(mark), None) => frame[mark] = 0,
+            (None, _) => {}
+        }
+        vec![frame.into()]
+    }));
 }
 
 #[test]
-fn a_farewell_of_another_version_says_which() {
+fn both_ends_learn_which_node_needs_the_upgrade() {
+    let names = ["m1/p", "m2/p"];
+    for checker in 0..2 {
+        for (theirs, older) in [
+            (None, 1 - checker),
+            (Some(VERSION - 1), 1 - checker),
+            (Some(VERSION + 1), checker),
+        ] {
+            let mut world = pair();
+            world.media = [Medium::Network; 2];
+            state_version(&mut world, checker, theirs);
+            world.connect();
+            world.run_for(10);
+            let advice = format!("upgrade node `{}`; its data is kept", names[older]);
+            for at in 0..2 {
+                world.ended(at, EndingKind::Version);
+                assert!(
+                    world.ending(at).message.contains(&advice),
+                    "{theirs:?} at {at}"
+                );
+                assert_eq!(world.ends[at].links.peers().count(), 0);
+            }
+            assert_eq!(world.ending(1 - checker).by, Party::Peer);
+        }
+    }
+}
+
+/// Any other bytes would be malformed for a release, which then could not show the reason of a refusal.
+#[test]
+fn the_greeting_and_the_farewell_have_the_layout_of_all_releases() {
     let mut world = pair();
-    let link = world.connect();
-    // Kind, version 7, code 4, no message.
-    world.input(
-        0,
-        LinkInput::Frame {
-            link,
-            bytes: Bytes::from_static(&[6, 7, 4, 0]),
-        },
-    );
-    world.ended(
-        0,
-        EndingKind::Version {
-            ours: VERSION,
-            theirs: 7,
-        },
-    );
-    assert_eq!(world.ending(0).by, Party::Peer);
+    state_version(&mut world, 1, Some(7));
+    world.connect();
+    world.run_for(10);
+    let hello = &world.ends[0].frames_sent[0];
+    assert!(hello.starts_with(b"\x01dhlr\x01\x04m1/p"));
+    // The version, no session to resume, and the credit.
+    assert!(hello.ends_with(b"dhlrs+\x08\0\0\x80\x08\x80\x80\x80\x02"));
+    // After the name: the key, the nonce, the clock and the random part of the incarnation.
+    assert_eq!(hello.len(), 11 + 32 + 32 + 3 + 8 + 15);
+    let [bye] = &world.ends[1].frames_sent[..] else {
+        panic!("not one frame");
+    };
+    assert_eq!(bye[..3], [6, 1, 4]);
+    assert_eq!(usize::from(bye[3]), bye.len() - 4);
 }
 
 #[test]
@@ -231,6 +251,7 @@ fn a_proof_cannot_be_replayed_or_reflected() {
             link,
             capability: stream(),
             side: open(),
+            medium: Medium::Local,
         },
     );
     world.input(
@@ -352,19 +373,4 @@ fn an_ending_says_whose_words_it_tells() {
         "so it is",
         "nobody said that the connection was lost"
     );
-}
-
-#[test]
-fn both_sides_learn_the_level_of_the_other() {
-    let of = |world: &World, at: usize| {
-        let links = &world.ends[at].links;
-        links.peers().map(|peer| links.level(peer)).next()
-    };
-    let mut world = World::new(links(1).with_level(0x1234), links(2));
-    assert_eq!(of(&world, 0), None);
-    world.connect_as(0, &stream(), Side::connected(), open());
-    world.run_for(10);
-    // A process that shows none has level 1, as all had before there were levels.
-    assert_eq!(of(&world, 0), Some(Some(1)));
-    assert_eq!(of(&world, 1), Some(Some(0x1234)));
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use dhlrs_link::{
-    EndingKind, FRAME_BYTES_MAX, HANDSHAKES_MAX, LinkId, LinkInput, LinkOutput, Side,
+    EndingKind, FRAME_BYTES_MAX, HANDSHAKES_MAX, LinkId, LinkInput, LinkOutput, Medium, Side,
 };
 use dhlrs_process_testkit::Random;
 
@@ -36,6 +36,7 @@ fn heard(from: usize, frames: &[Bytes]) -> (World, LinkId) {
             link,
             capability: stream(),
             side,
+            medium: Medium::Local,
         },
     );
     let mut answered = false;
@@ -125,6 +126,7 @@ fn random_frames_end_a_stream_with_one_farewell_each_and_nothing_else() {
                 link,
                 capability: stream(),
                 side: open(),
+                medium: Medium::Local,
             },
         );
         let length = random.below(60);
@@ -270,6 +272,7 @@ fn strangers_that_say_nothing_are_bounded() {
                 link,
                 capability: stream(),
                 side,
+                medium: Medium::Local,
             },
         );
     }

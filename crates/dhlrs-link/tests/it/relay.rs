@@ -67,7 +67,7 @@ fn reconnect(world: &mut World, channel: &ChannelProperties) {
 /// Sends messages in both directions through the relay. Returns whether all arrived once it had gone.
 fn run(medium: Medium, channel: &ChannelProperties, seed: u64, findings: &mut Findings) -> bool {
     let mut world = sealing();
-    world.media = [Some(medium); 2];
+    world.media = [medium; 2];
     reconnect(&mut world, channel);
     world.run_for(10);
     world.relay = Some(relay(seed));

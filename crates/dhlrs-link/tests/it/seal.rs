@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use dhlrs_link::{
-    ChannelProperties, EndingKind, FRAME_BYTES_MAX, LinkId, LinkInput, Medium,
-    SEALED_MESSAGE_BYTES_MAX, SendErrorKind, Side,
+    ChannelProperties, EndingKind, FRAME_BYTES_MAX, LinkId, LinkInput, MESSAGE_BYTES_MAX, Medium,
+    SendErrorKind, Side,
 };
 use dhlrs_process_testkit::Random;
 
@@ -11,7 +11,7 @@ use crate::wire::{Faults, World, config, datagrams, key, links_with, open, pair,
 
 pub(crate) fn sealing() -> World {
     let mut world = pair();
-    world.media = [Some(Medium::Network); 2];
+    world.media = [Medium::Network; 2];
     world
 }
 
@@ -40,19 +40,13 @@ fn kinds(world: &World, at: usize) -> Vec<u8> {
 }
 
 #[test]
-fn both_must_offer_and_one_must_be_away_from_the_machine() {
-    let (local, network, slow) = (
-        Some(Medium::Local),
-        Some(Medium::Network),
-        Some(Medium::Slow),
-    );
+fn only_a_connection_that_is_local_for_both_sides_stays_plain() {
+    let (local, network, slow) = (Medium::Local, Medium::Network, Medium::Slow);
     for (one, other, is_sealed) in [
         (network, network, true),
         (network, local, true),
         (slow, local, true),
         (local, local, false),
-        (network, None, false),
-        (None, None, false),
     ] {
         for media in [[one, other], [other, one]] {
             let mut world = pair();
@@ -71,6 +65,21 @@ fn both_must_offer_and_one_must_be_away_from_the_machine() {
             assert!(world.ends.iter().all(|end| end.messages == ["hello"]));
         }
     }
+}
+
+#[test]
+fn a_peer_that_states_no_medium_gets_no_plain_connection() {
+    let mut world = pair();
+    relay(&mut world, 1, |mut frame| {
+        if let Some(at) = frame.windows(7).position(|bytes| bytes == b"dhlrs+s") {
+            frame[at] = 0;
+        }
+        frame
+    });
+    world.connect();
+    world.run_for(10);
+    assert_eq!(kinds(&world, 1), [1], "a greeting, and no plain proof");
+    assert_eq!(world.ends[1].links.peers().count(), 0);
 }
 
 #[test]
@@ -106,7 +115,7 @@ fn each_connection_has_keys_of_its_own() {
 #[test]
 fn messages_around_the_size_of_a_piece_and_up_to_the_limit_arrive() {
     let (mut world, _) = sealed();
-    let sizes = (65_510..65_525).chain([0, 2 * 65_519 - 3, SEALED_MESSAGE_BYTES_MAX]);
+    let sizes = (65_510..65_525).chain([0, 2 * 65_519 - 3, MESSAGE_BYTES_MAX]);
     let message = |size| (0..size).map(|at| (at % 251) as u8).collect::<Vec<u8>>();
     let messages: Vec<Vec<u8>> = sizes.map(message).collect();
     for message in &messages {
@@ -119,7 +128,7 @@ fn messages_around_the_size_of_a_piece_and_up_to_the_limit_arrive() {
 
     let peer = world.peer(0);
     world.act(0, |links, now, outputs| {
-        let long = vec![0; SEALED_MESSAGE_BYTES_MAX + 1].into();
+        let long = vec![0; MESSAGE_BYTES_MAX + 1].into();
         let err = links.send(now, &peer, long, outputs).unwrap_err();
         assert_eq!(err.kind(), SendErrorKind::TooLarge);
         assert!(err.to_string().ends_with("limit 1048064"), "{err}");
@@ -192,14 +201,13 @@ fn a_channel_needs_room_for_the_seal() {
             ..stream()
         };
         world.act(0, |links, now, outputs| {
-            links.open(
-                now,
-                LinkId::new(1),
-                &channel,
-                Side::connected(),
-                Medium::Network,
-                outputs,
-            );
+            let opened = LinkInput::Opened {
+                link: LinkId::new(1),
+                capability: channel,
+                side: Side::connected(),
+                medium: Medium::Network,
+            };
+            links.handle(now, opened, outputs);
         });
         assert_eq!(kinds(&world, 0), if is_enough { [1] } else { [6] });
     }
@@ -245,7 +253,7 @@ fn the_seal_survives_lost_doubled_and_late_frames() {
         }
         let [near, far] = configs;
         let mut world = World::new(links_with(1, 0, near), links_with(2, 0, far));
-        world.media = [Some(Medium::Network); 2];
+        world.media = [Medium::Network; 2];
         world.random = Random::new(seed);
         world.faults = Faults {
             drop: 25,

@@ -87,8 +87,8 @@ pub(crate) struct World {
     pub(crate) random: Random,
     pub(crate) faults: Faults,
     pub(crate) delay_ms: u64,
-    /// The medium that each end reports. `None`: the end makes no offer, as a release without the seal.
-    pub(crate) media: [Option<Medium>; 2],
+    /// The medium that each end reports.
+    pub(crate) media: [Medium; 2],
     /// Gets each frame with the end that it is for, and returns the frames that go on the wire in its place.
     pub(crate) relay: Option<Relay>,
     links_opened: u64,
@@ -115,7 +115,7 @@ impl World {
             random: Random::new(1),
             faults: Faults::default(),
             delay_ms: 1,
-            media: [None; 2],
+            media: [Medium::Local; 2],
             relay: None,
             links_opened: 0,
         }
@@ -133,18 +133,13 @@ impl World {
         let link = LinkId::new(self.links_opened);
         for (at, side) in [(from, connecting), (1 - from, accepting)] {
             self.ends[at].open.insert(link);
-            if let Some(medium) = self.media[at] {
-                self.act(at, |links, now, outputs| {
-                    links.open(now, link, capability, side, medium, outputs);
-                });
-                continue;
-            }
             self.input(
                 at,
                 LinkInput::Opened {
                     link,
                     capability: capability.clone(),
                     side,
+                    medium: self.media[at],
                 },
             );
         }

@@ -1,10 +1,7 @@
 //! The backlogs of forwards and publications, and the repair of their gaps.
 
-use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyReply, AnyRequest, BacklogAction, BacklogReport, NodeReport, PartPhase};
-use futures_util::future::join_all;
+use dhlrs_wire::{AnyReply, AnyRequest, BacklogAction, BacklogReport};
 
-use crate::api::node_handle::NodeHandle;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
@@ -66,27 +63,5 @@ impl BacklogsBuilder {
             AnyReply::Backlogs(reports) => Ok(reports),
             _ => Err(Error::unexpected()),
         }
-    }
-}
-
-impl NodeHandle {
-    /// Adds the backlogs to the report of a node. A store that refuses the request is omitted.
-    #[doc(hidden)]
-    pub async fn with_backlogs(&self, mut report: NodeReport) -> NodeReport {
-        let sending = report.stores().filter(|(store, details)| {
-            let has_topic = report
-                .topics
-                .iter()
-                .any(|(topic, _)| topic.store == store.name);
-            details.phase != PartPhase::Starting && (has_topic || !store.forwards.is_empty())
-        });
-        let mut asked = Vec::new();
-        for name in sending.filter_map(|(store, _)| store.name.parse().ok()) {
-            let address = StoreAddress::new(report.status.node.clone(), name);
-            let backlogs = self.handle(&address).backlogs();
-            asked.push(async move { Some((address.store().to_string(), backlogs.await.ok()?)) });
-        }
-        report.backlogs = join_all(asked).await.into_iter().flatten().collect();
-        report
     }
 }

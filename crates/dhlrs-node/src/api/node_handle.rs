@@ -10,8 +10,8 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_transport::Channel;
 use dhlrs_wire::access::{AdminReply, AdminRequest, KeyRights, Permit};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, Refusal,
-    RefusalKind, Status, TopicStatus, released_words,
+    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, Refusal, RefusalKind,
+    Status, TopicStatus,
 };
 use futures_util::future::join_all;
 
@@ -103,14 +103,10 @@ impl NodeHandle {
     ///
     /// `NoRoute`, `Timeout`, `Denied`.
     pub async fn status_of(&self, node: Option<&NodeName>) -> Result<Status, Error> {
-        match self.ask(node, AnyRequest::Status).await? {
-            AnyReply::Status(status) => Ok(*status),
-            _ => Err(Error::unexpected()),
-        }
+        self.report_of(node, false).await
     }
 
-    /// Returns the status of a node with the phases of its components, and optionally their problems. Pass `None` for
-    /// this node.
+    /// Like [`status_of`](Self::status_of). With `is_detailed`, the status has the problems, backlogs and indexes.
     ///
     /// # Errors
     ///
@@ -119,32 +115,12 @@ impl NodeHandle {
     pub async fn report_of(
         &self,
         node: Option<&NodeName>,
-        with_problems: bool,
-    ) -> Result<NodeReport, Error> {
-        let is_too_old = |error: &Error| error.refusal() == Some(RefusalKind::Unsupported);
-        match self.ask(node, AnyRequest::Report { with_problems }).await {
-            Ok(AnyReply::Report(report)) => Ok(*report),
-            Ok(_) => Err(Error::unexpected()),
-            Err(error) if is_too_old(&error) => {
-                let (status, topics) = tokio::join!(self.status_of(node), self.topics_of(node));
-                let topics = match topics {
-                    Err(error) if is_too_old(&error) => Vec::new(),
-                    topics => topics?,
-                };
-                Ok(released_words::status::report(status?, topics))
-            }
-            Err(error) => Err(error),
+        is_detailed: bool,
+    ) -> Result<Status, Error> {
+        match self.ask(node, AnyRequest::Status { is_detailed }).await? {
+            AnyReply::Status(status) => Ok(*status),
+            _ => Err(Error::unexpected()),
         }
-    }
-
-    /// Adds the indexes to the report of a node.
-    #[doc(hidden)]
-    pub async fn with_indexes(&self, mut report: NodeReport) -> NodeReport {
-        let node = Some(&report.status.node);
-        if let Ok(AnyReply::Indexes(indexes)) = self.ask(node, AnyRequest::Indexes).await {
-            report.indexes = indexes;
-        }
-        report
     }
 
     /// Returns the link details of a node, keyed by neighbour. Empty if the node does not answer in time.
@@ -155,9 +131,7 @@ impl NodeHandle {
         timeout: Duration,
     ) -> BTreeMap<NodeName, LineReport> {
         let (request, timeout_ms) = (
-            AnyRequest::Report {
-                with_problems: false,
-            },
+            AnyRequest::Status { is_detailed: false },
             timeout.as_millis() as u64,
         );
         let asking = async {
@@ -168,9 +142,10 @@ impl NodeHandle {
                 .await
         };
         match asking.await {
-            Ok(AnyReply::Report(report)) => report
-                .lines()
-                .map(|(peer, line)| (peer.node.clone(), *line))
+            Ok(AnyReply::Status(status)) => status
+                .peers
+                .into_iter()
+                .map(|peer| (peer.node, peer.traffic))
                 .collect(),
             _ => BTreeMap::new(),
         }
@@ -180,12 +155,9 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// As [`status_of`](Self::status_of); `Unsupported` from a node that is too old to have topics.
+    /// As [`status_of`](Self::status_of).
     pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
-        match self.ask(node, AnyRequest::Topics).await? {
-            AnyReply::Topics(topics) => Ok(topics),
-            _ => Err(Error::unexpected()),
-        }
+        Ok(self.status_of(node).await?.topics)
     }
 
     /// Returns the peers whose store of this name has a different root key, each with that root key (`None` if the

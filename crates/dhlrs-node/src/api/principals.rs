@@ -4,7 +4,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use dhlrs_wire::access::{AdminReply, AdminRequest, Holder, Principal, PrincipalKind};
-use dhlrs_wire::{AnyRequest, NodeReport, Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalKind, Status};
 
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
@@ -36,12 +36,10 @@ impl NodeHandle {
 
     /// Adds [`trusted`](Self::trusted) to the report of a neighbour, if this node is an admin at that neighbour.
     #[doc(hidden)]
-    pub async fn with_trusted(&self, mut report: NodeReport, timeout: Duration) -> NodeReport {
+    pub async fn with_trusted(&self, mut report: Status, timeout: Duration) -> Status {
         let request = AdminRequest::Principals { name: None };
-        let level = AnyRequest::Admin(Box::new(request.clone())).facts().level;
-        if report.level >= Some(level)
-            && let Ok(AdminReply::Principals(trusted)) =
-                self.administer(&report.status.node, request, timeout).await
+        if let Ok(AdminReply::Principals(trusted)) =
+            self.administer(&report.node, request, timeout).await
         {
             report.trusted = trusted;
         }

@@ -217,15 +217,10 @@ impl IntoFuture for ReadBuilder {
                 .handle
                 .ask_within(AnyRequest::Read(Box::new(read)), self.timeout)
                 .await?;
-            let notes = match &reply {
-                AnyReply::NotedPage(_, notes) => notes.clone(),
-                _ => Vec::new(),
-            };
-            let mut rows = RowStream::new(
-                self.handle,
-                self.timeout.unwrap_or(DEFAULT_TIMEOUT),
-                page(reply)?,
-            );
+            let mut first = page(reply)?;
+            let notes = std::mem::take(&mut first.notes);
+            let mut rows =
+                RowStream::new(self.handle, self.timeout.unwrap_or(DEFAULT_TIMEOUT), first);
             rows.notes = notes;
             Ok(rows)
         })
@@ -234,7 +229,7 @@ impl IntoFuture for ReadBuilder {
 
 pub(crate) fn page(reply: AnyReply) -> Result<Page, Error> {
     match reply {
-        AnyReply::Page(page) | AnyReply::NotedPage(page, _) => Ok(*page),
+        AnyReply::Page(page) => Ok(*page),
         _ => Err(Error::unexpected()),
     }
 }

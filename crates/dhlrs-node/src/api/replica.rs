@@ -15,7 +15,8 @@ use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
     AnyReply, AnyRequest, Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow,
-    FeedsStatus, HistoryFilter, OtherEvent, OtherEventError, Selection, Written, covered_since,
+    FeedsStatus, HistoryFilter, OtherEvent, OtherEventError, Selection, WriteOutcome,
+    covered_since,
 };
 use futures_util::future::BoxFuture;
 
@@ -312,16 +313,16 @@ impl EmitBuilder {
         self
     }
 
-    async fn write(mut self) -> Result<Written, Error> {
+    async fn write(mut self) -> Result<WriteOutcome, Error> {
         let events: Result<Vec<OtherEvent>, _> = self.events.into_iter().collect();
         self.envelope.write.emitted =
             events.map_err(|error| Error::caused_by(ErrorKind::BadEvent, error))?;
-        Ok(self.envelope.send(Vec::new(), true).await?.into())
+        self.envelope.send(Vec::new(), true).await
     }
 }
 
 impl IntoFuture for EmitBuilder {
-    type Output = Result<Written, Error>;
+    type Output = Result<WriteOutcome, Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {

@@ -75,7 +75,7 @@ impl StoreHandle {
         pattern.step_texts().next().filter(|bag| *bag == MAPS)?;
         let search = self.search(pattern.without_query()).shallow().limit(1);
         let note = search.ask().await.ok()?.note_details.pop();
-        note.filter(|note| matches!(note.kind, NoteKind::OtherShards | NoteKind::Other))
+        note.filter(|note| note.kind == NoteKind::OtherShards)
     }
 }
 
@@ -193,7 +193,7 @@ impl SearchBuilder {
             more,
             count,
             after,
-            notes: Note::messages(&notes),
+
             note_details: notes,
             revision,
             limit: self.limit,

@@ -9,7 +9,7 @@ use dhlrs_bag::{
     Attributes, Branch, Content, Edit, GuardedEdit, Label, ResolverRef, Snapshot, SortKey,
     SubscriberId, Value,
 };
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreAddress;
 use dhlrs_store::{DeriveError, Derived, Inputs};
 use dhlrs_trigger::{Event, Flow, Place, Reactions};

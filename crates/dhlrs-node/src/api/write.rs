@@ -18,7 +18,7 @@ use dhlrs_json::document::{
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
 use dhlrs_wire::{
     Extra, Incarnation, KeySeries, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl,
-    WriteOutcome, Written,
+    WriteOutcome,
 };
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -73,7 +73,7 @@ macro_rules! write_builder {
 
             /// Writes only while a lock of this store is held. `holder` is its [`StoreLock::holder`](crate::StoreLock::holder).
             pub fn if_locked(mut self, holder: &Path<'static>) -> Self {
-                self.envelope.extras.push(Extra::Locked(holder.clone()));
+                self.envelope.write.extras.push(Extra::Locked(holder.clone()));
                 self
             }
 
@@ -89,8 +89,7 @@ macro_rules! write_builder {
                 self
             }
 
-            /// Sends the write, and returns whether it changed anything, the bags that it replaced, and its notes. A plain
-            /// `await` returns less, and logs the notes.
+            /// Sends the write like a plain `await`, but does not log the notes of its outcome.
             ///
             /// # Errors
             ///
@@ -101,7 +100,7 @@ macro_rules! write_builder {
         }
 
         impl IntoFuture for $name {
-            type Output = Result<Written, Error>;
+            type Output = Result<WriteOutcome, Error>;
             type IntoFuture = BoxFuture<'static, Self::Output>;
 
             fn into_future(self) -> Self::IntoFuture {
@@ -109,7 +108,7 @@ macro_rules! write_builder {
                 Box::pin(async move {
                     let outcome = self.write().await?;
                     shared.notes.log(&outcome.notes);
-                    Ok(outcome.into())
+                    Ok(outcome)
                 })
             }
         }
@@ -182,6 +181,7 @@ impl SetBuilder {
     #[doc(hidden)]
     pub fn with_ttl(mut self, ttl: Ttl) -> Self {
         self.envelope
+            .write
             .extras
             .extend(self.path.clone().map(|path| Extra::Expire {
                 path,
@@ -193,7 +193,7 @@ impl SetBuilder {
     /// In a replicated store, writes the value even if this replica already has it, so that the write wins over an
     /// earlier concurrent write. Without this option, setting an unchanged value writes nothing.
     pub fn confirm(mut self) -> Self {
-        self.envelope.extras.push(Extra::Confirm);
+        self.envelope.write.extras.push(Extra::Confirm);
         self
     }
 
@@ -480,7 +480,7 @@ impl StoreHandle {
     #[doc(hidden)]
     pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {
         let mut builder = WriteBuilder::new(self.clone(), Ok(write.edits), !write.is_batch);
-        builder.envelope.extras = write.extras;
+        builder.envelope.write.extras = write.extras;
 
         builder
     }
@@ -506,6 +506,7 @@ impl WriteBuilder {
         match path.into_path() {
             Ok(path) => self
                 .envelope
+                .write
                 .extras
                 .push(Extra::Unchanged { path, revision }),
             Err(error) => self.edits = Err(error.into()),
@@ -543,7 +544,7 @@ impl WriteBuilder {
         let checked =
             checked.map_err(|error| Error::from(Refusal::new(RefusalKind::Invalid, error)));
         match checked.and_then(|_| Ok(path.into_path()?)) {
-            Ok(path) => self.envelope.extras.push(Extra::Add { path, amount }),
+            Ok(path) => self.envelope.write.extras.push(Extra::Add { path, amount }),
             Err(error) => self.edits = Err(error),
         }
         self
@@ -565,14 +566,14 @@ impl WriteBuilder {
     #[doc(hidden)]
     pub async fn sum_and_outcome(mut self) -> Result<(Value, WriteOutcome), Error> {
         let edits = self.edits?;
-        if !self.atomic || Extra::adds(&self.envelope.extras).next().is_none() {
+        if !self.atomic || Extra::adds(&self.envelope.write.extras).next().is_none() {
             let message =
                 "this write returns no sum: only an add, or a transaction with an add, has a sum";
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
         // Only the answer to a write with an idempotency key contains a receipt.
         let key = append::new_label().into_bytes();
-        self.envelope.extras.push(Extra::Once(Once {
+        self.envelope.write.extras.push(Extra::Once(Once {
             key,
             request: key,
             receipt: Receipt::Sum,
@@ -594,7 +595,7 @@ impl WriteBuilder {
     #[doc(hidden)]
     pub fn with_ttl(mut self, path: impl IntoPath, ttl: Option<Ttl>) -> Self {
         match path.into_path() {
-            Ok(path) => self.envelope.extras.push(Extra::Expire { path, ttl }),
+            Ok(path) => self.envelope.write.extras.push(Extra::Expire { path, ttl }),
             Err(error) => self.edits = Err(error.into()),
         }
         self
@@ -617,21 +618,21 @@ impl WriteBuilder {
 
     /// Like [`SetBuilder::confirm`], for each edit that sets a value or attributes.
     pub fn confirm(mut self) -> Self {
-        self.envelope.extras.push(Extra::Confirm);
+        self.envelope.write.extras.push(Extra::Confirm);
         self
     }
 
     /// Sets an idempotency key, so that the store applies the write at most once.
     #[doc(hidden)]
     pub fn once(mut self, once: Option<Once>) -> Self {
-        self.envelope.extras.extend(once.map(Extra::Once));
+        self.envelope.write.extras.extend(once.map(Extra::Once));
         self
     }
 
     /// Sets the series of the key that [`once`](Self::once) sets next.
     #[doc(hidden)]
     pub fn series(mut self, series: Option<KeySeries>) -> Self {
-        self.envelope.extras.extend(series.map(Extra::Series));
+        self.envelope.write.extras.extend(series.map(Extra::Series));
         self
     }
 
@@ -667,7 +668,7 @@ impl WriteBuilder {
     }
 
     pub(crate) fn with_extra(mut self, extra: Option<Extra>) -> Self {
-        self.envelope.extras.extend(extra);
+        self.envelope.write.extras.extend(extra);
         self
     }
 

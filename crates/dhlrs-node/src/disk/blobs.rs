@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use dhlrs_blob::BlobHash;
 use dhlrs_engine::BLOB_JOBS_MAX;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs, StorageError, StorageErrorKind, Vfs};
 use dhlrs_wire::{

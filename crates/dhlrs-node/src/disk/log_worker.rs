@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use dhlrs_clock::RetryDelay;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{CheckpointWriter, DataDir, Log, LogPosition, PruneCheck, StorageError, Vfs};
 use dhlrs_store::Image;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_engine::{CallId, Engine, ToTopic};
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Ending, LinkId, Peer, Side};

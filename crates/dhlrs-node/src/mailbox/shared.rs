@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use dhlrs_bag::Snapshot;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};

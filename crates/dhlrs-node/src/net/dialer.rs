@@ -185,7 +185,7 @@ impl Dialer {
             EndingKind::WrongKey | EndingKind::Myself | EndingKind::BadSignature => {
                 NodeErrorKind::WrongPeer
             }
-            EndingKind::Version { .. } | EndingKind::Missing => NodeErrorKind::WrongProtocol,
+            EndingKind::Version | EndingKind::Missing => NodeErrorKind::WrongProtocol,
             _ => NodeErrorKind::Unreachable,
         };
         let hint = match (ending.kind, ending.by) {

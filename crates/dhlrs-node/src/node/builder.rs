@@ -46,7 +46,6 @@ pub struct NodeBuilder {
     pub(crate) other_member_key: Option<PublicKey>,
     pub(crate) allows_any: bool,
     pub(crate) access_file: Option<PathBuf>,
-    pub(crate) requires_encryption: bool,
     pub(crate) requires_auth: bool,
     pub(crate) first_admin: Option<PublicKey>,
     pub(crate) store_defaults: StoreDefaults,
@@ -91,7 +90,7 @@ impl NodeBuilder {
             other_member_key: None,
             allows_any: false,
             access_file: None,
-            requires_encryption: false,
+
             requires_auth: false,
             first_admin: None,
             store_defaults: Arc::new(|options| options),
@@ -242,9 +241,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets whether the node refuses a link between machines that would not be encrypted. By default, it only warns.
-    pub fn require_encryption(mut self, requires: bool) -> Self {
-        self.requires_encryption = requires;
+    /// Changes nothing: a link between machines is always encrypted.
+    pub fn require_encryption(self, _requires: bool) -> Self {
         self
     }
 

@@ -6,7 +6,7 @@ use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_engine::{AccessList, Config, Engine, REMOTE_RESOLVER};
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
@@ -433,7 +433,7 @@ fn wire_driver(
         blobs,
         opener,
         admin_calls,
-        requires_encryption: builder.requires_encryption,
+
         opening: BTreeMap::new(),
         published: BTreeMap::new(),
         neighbours: neighbours.clone(),

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
-use dhlrs_engine::port::{Input, Output, Turn};
 use dhlrs_engine::{CallId, Engine, MemberInput};
-use dhlrs_link::{LinkId, LinkInput, Medium, Side};
+use dhlrs_engine::{Input, Output, Turn};
+use dhlrs_link::{LinkId, LinkInput, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
@@ -61,8 +61,6 @@ pub(crate) struct Driver {
     pub(crate) blobs: BlobDisk,
     pub(crate) opener: Opener,
     pub(crate) admin_calls: mpsc::Sender<AdminCall>,
-    /// Whether an unencrypted link between machines is refused.
-    pub(crate) requires_encryption: bool,
     /// Receives the result once the store's log has been read.
     pub(crate) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
     pub(crate) published: BTreeMap<StoreName, watch::Sender<Published>>,
@@ -112,8 +110,6 @@ pub(crate) struct Connection {
     pub(crate) address: String,
     /// The scheme of the connection's transport.
     pub(crate) scheme: String,
-    /// Whether third parties can read and change the frames, unless the link encrypts them.
-    pub(crate) is_exposed: bool,
 }
 
 impl State {
@@ -269,7 +265,6 @@ impl Driver {
                     None,
                 );
                 self.engine.require_listing(link);
-                self.engine.require_seal(link);
             }
             Command::Frames {
                 link,
@@ -433,27 +428,24 @@ impl Driver {
             is_explained: false,
             address: channel.peer().to_owned(),
             scheme,
-            is_exposed: medium != Medium::Local && !capability.encrypted,
         };
         debug!(%link, peer = %connection.address, "connection opened");
-        let needs_seal = self.requires_encryption && connection.is_exposed;
+
         self.state.connections.insert(link, connection);
         let (commands, inbound) = (self.to_commands.clone(), self.state.inbound.clone());
         self.state
             .connection_tasks
             .spawn(carry(channel, link, outgoing, commands, inbound));
-        self.handle(Input::Opened {
+        self.handle(Input::Link(LinkInput::Opened {
             link,
             capability,
             side,
             medium,
-        });
+        }));
         if needs_admission {
             self.engine.require_admission(link);
         }
-        if needs_seal {
-            self.engine.require_seal(link);
-        }
+
         link
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_rules::{Fields, FunctionOptions, Outcome};
 use dhlrs_store::ErrandId;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};

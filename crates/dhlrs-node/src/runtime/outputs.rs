@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use dhlrs_bag::Snapshot;
 use dhlrs_engine::CallId;
-use dhlrs_engine::port::{Input, Output};
+use dhlrs_engine::{Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
 use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKind, Revision};
@@ -53,8 +53,7 @@ impl Driver {
                 let Some(connection) = self.state.connections.remove(&link) else {
                     return;
                 };
-                self.engine
-                    .report_problem(ProblemKind::LinkInClear, link.to_string(), None);
+
                 self.link_down(connection, peer, ending);
             }
             Output::Persist {
@@ -288,16 +287,6 @@ impl Driver {
             ""
         };
         let news = format!("connected with {peer} at {address}{sealed}");
-        if is_sealed == Some(false) && connection.is_exposed {
-            let message = format!(
-                "the link with {peer} at {address} is not encrypted, because the peer is too old to encrypt it"
-            );
-            self.state
-                .log
-                .warn(&format!("{message}: upgrade the peer, or use wss://"));
-            self.engine
-                .report_problem(ProblemKind::LinkInClear, link.to_string(), Some(message));
-        }
         if let Some(dial) = &connection.dial {
             self.engine
                 .report_problem(ProblemKind::LinkDown, dial.url.clone(), None);

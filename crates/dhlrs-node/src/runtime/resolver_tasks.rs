@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use dhlrs_bag::Content;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Call, FlightId, ResolveError, ResolveErrorKind};
 use futures_util::future::BoxFuture;

@@ -113,7 +113,8 @@ async fn each_type_mismatch_is_a_note_and_stops_a_removal() {
         ("due > time(\"monday\")", "a constant or an argument"),
     ] {
         let search = store.search("books.*").filter(&format!("not ({test})"));
-        let notes = search.clone().limit(1).await.unwrap().notes;
+        let notes =
+            dhlrs_wire::Note::messages(&search.clone().limit(1).await.unwrap().note_details);
         assert!(notes.concat().contains(words), "{test}: {notes:?}");
         let error = search.remove().await.unwrap_err();
         assert_eq!(error.refusal(), Some(RefusalKind::Invalid), "{test}");
@@ -159,7 +160,14 @@ async fn null_and_fitting_types_are_no_mismatch() {
         "pages / 0 > int(pages)",
         "$label == \"c\" and title > 1",
     ] {
-        let notes = store.search("books.*").filter(test).await.unwrap().notes;
+        let notes = dhlrs_wire::Note::messages(
+            &store
+                .search("books.*")
+                .filter(test)
+                .await
+                .unwrap()
+                .note_details,
+        );
         assert!(notes.is_empty(), "{test}: {notes:?}");
     }
 }
@@ -186,7 +194,14 @@ async fn a_minus_sorts_each_type_downwards_across_pages() {
         assert_eq!(kinds, wanted.as_slice(), "{key}");
     }
     store.set("books.c.pages", "90").await.unwrap();
-    let notes = store.search("books.*").sort("-pages").await.unwrap().notes;
+    let notes = dhlrs_wire::Note::messages(
+        &store
+            .search("books.*")
+            .sort("-pages")
+            .await
+            .unwrap()
+            .note_details,
+    );
     assert!(notes.concat().contains("text is compared with int"));
 }
 

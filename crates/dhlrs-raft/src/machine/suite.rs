@@ -7,7 +7,7 @@ use dhlrs_clock::Time;
 use dhlrs_engine::MemberInput;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_storage::{DataDir, MemoryVfs};
-use dhlrs_store::{Config, ExtendedInput, ExtendedOutput, Store};
+use dhlrs_store::{Config, Input, Output, Store, Turn};
 use futures_util::Stream;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -113,9 +113,14 @@ impl StoreBuilder<Types, Journal, Sending<Machine>, JoinSet<()>> for Fresh {
         tasks.spawn(async move {
             while let Some((_, MemberInput::Store(input))) = asked.recv().await {
                 let mut outputs = Vec::new();
-                store.handle_extended(Time::default(), ExtendedInput::Strong(input), &mut outputs);
+                store.step(
+                    Time::default(),
+                    Input::Strong(input),
+                    Turn::Ends,
+                    &mut outputs,
+                );
                 for output in outputs {
-                    if let ExtendedOutput::Strong(output) = output {
+                    if let Output::Strong(output) = output {
                         answer.send(output).await.unwrap();
                     }
                 }

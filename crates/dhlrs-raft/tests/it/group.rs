@@ -12,9 +12,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_raft::{Member, MemberLog, MemberOptions, Port, RaftError, random};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_storage::{DataDir, MemoryVfs, Survival};
-use dhlrs_store::{
-    Caller, Config, ExtendedInput, ExtendedOutput, Input, Output, RequestId, Store, StrongOutput,
-};
+use dhlrs_store::{Caller, Config, Input, Output, RequestId, Store, StrongOutput, Turn};
 use dhlrs_wire::{Intent, Read, ReadTree, Refusal, Reply, Request, Selection, View};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -84,23 +82,19 @@ impl Nodes {
         }
     }
 
-    fn step(&mut self, at: usize, input: ExtendedInput) {
+    fn step(&mut self, at: usize, input: Input) {
         let (Some(node), mut outputs) = (self.nodes.get_mut(&at), Vec::new()) else {
             return;
         };
         node.store
-            .handle_extended(Time::default(), input, &mut outputs);
+            .step(Time::default(), input, Turn::Ends, &mut outputs);
         for output in outputs {
             match (output, &mut node.delayed) {
-                (ExtendedOutput::Strong(own @ StrongOutput::Propose { .. }), Some(delayed)) => {
+                (Output::Strong(own @ StrongOutput::Propose { .. }), Some(delayed)) => {
                     delayed.push(own)
                 }
-                (ExtendedOutput::Strong(own), _) => {
-                    drop(node.outputs.try_send(MemberOutput::Store(own)))
-                }
-                (ExtendedOutput::Plain(Output::Answer { id, result }), _) => {
-                    drop(self.answers.insert(id.0, result))
-                }
+                (Output::Strong(own), _) => drop(node.outputs.try_send(MemberOutput::Store(own))),
+                (Output::Answer { id, result }, _) => drop(self.answers.insert(id.0, result)),
                 _ => {}
             }
         }
@@ -195,7 +189,7 @@ impl Group {
             while let Some((_, input)) = asked.recv().await {
                 match input {
                     MemberInput::Store(input) => {
-                        nodes.lock().unwrap().step(at, ExtendedInput::Strong(input))
+                        nodes.lock().unwrap().step(at, Input::Strong(input))
                     }
                     MemberInput::Send(message) => nodes.lock().unwrap().send(at, message),
                 }
@@ -360,6 +354,7 @@ impl Group {
                 caller,
                 timeout_ms: 60_000,
                 request,
+                principal: None,
             }
             .into(),
         );
@@ -425,6 +420,7 @@ pub(crate) fn set(session: [u8; 16], counter: u64, label: &str, value: &str) -> 
         stamp: Stamp::ZERO,
         cause: Vec::new(),
         emitted: Vec::new(),
+        extras: Vec::new(),
     }))
 }
 

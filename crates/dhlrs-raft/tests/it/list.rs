@@ -8,11 +8,11 @@ use bytes::Bytes;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_clock::Time;
 use dhlrs_engine::{
-    CallId, ClusterNames, Config, Engine, ExtendedInput, ExtendedOutput, Input, Local, MemberInput,
-    MemberMessage, MemberOutput, Output, Write, port,
+    CallId, ClusterNames, Config, Engine, Input, MemberInput, MemberMessage, MemberOutput, Output,
+    Turn, Write,
 };
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
-use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Side};
+use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_process_testkit::Random;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
@@ -93,6 +93,7 @@ impl World {
                 from,
                 Input::Link(LinkInput::Opened {
                     link: LinkId::new(to as u64),
+                    medium: Medium::Local,
                     capability,
                     side,
                 })
@@ -111,36 +112,34 @@ impl World {
         }
     }
 
-    fn step(&mut self, at: usize, input: ExtendedInput) {
+    fn step(&mut self, at: usize, input: Input) {
         let now = self.now(at);
         let mut outputs = Vec::new();
-        self.engines[at].handle_extended(now, input, &mut outputs);
+        self.engines[at].step(now, input, Turn::Ends, &mut outputs);
         for output in outputs {
             match output {
-                ExtendedOutput::Plain(Output::Send { link, frame }) => {
+                Output::Send { link, frame } => {
                     self.frames
                         .push_back((link.get() as usize, LinkId::new(at as u64), frame));
                 }
-                ExtendedOutput::Plain(Output::Answer { call, result }) => {
-                    match (self.reads.remove(&call.0), result) {
-                        (Some(write), Ok(Reply::Page(page))) => {
-                            assert_eq!(page.rows.len(), 1, "write {write} is not seen")
-                        }
-                        (Some(_), _) => {}
-                        (None, Ok(_)) => drop(self.acknowledged.insert(call.0)),
-                        (None, Err(refusal)) => {
-                            assert_ne!(
-                                refusal.kind(),
-                                RefusalKind::PreconditionFailed,
-                                "write {call:?} was applied twice"
-                            );
-                            self.refused
-                                .extend((!refusal.outcome_unknown()).then_some(call.0));
-                        }
+                Output::Answer { call, result } => match (self.reads.remove(&call.0), result) {
+                    (Some(write), Ok(Reply::Page(page))) => {
+                        assert_eq!(page.rows.len(), 1, "write {write} is not seen")
                     }
-                }
-                ExtendedOutput::Plain(Output::Warning(line)) => self.warnings.push(line),
-                ExtendedOutput::Member {
+                    (Some(_), _) => {}
+                    (None, Ok(_)) => drop(self.acknowledged.insert(call.0)),
+                    (None, Err(refusal)) => {
+                        assert_ne!(
+                            refusal.kind(),
+                            RefusalKind::PreconditionFailed,
+                            "write {call:?} was applied twice"
+                        );
+                        self.refused
+                            .extend((!refusal.outcome_unknown()).then_some(call.0));
+                    }
+                },
+                Output::Warning(line) => self.warnings.push(line),
+                Output::Member {
                     output: MemberOutput::Store(output),
                     ..
                 } => match output {
@@ -169,7 +168,7 @@ impl World {
     fn tell(&mut self, at: usize, input: StrongInput) {
         self.step(
             at,
-            ExtendedInput::Member {
+            Input::Member {
                 store: store(),
                 input: MemberInput::Store(input),
             },
@@ -248,6 +247,7 @@ impl World {
             incarnation: None,
             reason: None,
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         let (call, target, timeout_ms) = (
             CallId(call),
@@ -256,13 +256,14 @@ impl World {
         );
         self.step(
             at,
-            Input::Local(Local::Write {
+            Input::Write {
                 call,
                 target,
                 write,
+                cause: Vec::new(),
                 timeout_ms,
-            })
-            .into(),
+                principal: None,
+            },
         );
     }
 
@@ -270,14 +271,15 @@ impl World {
         if let Some(&write) = self.acknowledged.last() {
             self.reads.insert(call, write);
             let (node, request) = ("shop/any".parse().unwrap(), get(&write.to_string()));
-            let request = Local::Request {
+            let request = Input::Request {
+                is_default_timeout: false,
                 call: CallId(call),
                 node,
                 store: Some(store()),
                 request,
                 timeout_ms: 5_000,
             };
-            self.step(at, Input::Local(request).into());
+            self.step(at, request);
         }
     }
 
@@ -293,7 +295,7 @@ impl World {
             });
             self.step(
                 at,
-                ExtendedInput::Member {
+                Input::Member {
                     store: store(),
                     input,
                 },
@@ -303,21 +305,19 @@ impl World {
     }
 
     fn skews(&mut self, at: usize) -> Vec<String> {
-        let input = port::Input::Request {
+        let input = Input::Request {
             call: CallId(0),
             node: name(at),
             store: None,
-            request: AnyRequest::Report {
-                with_problems: true,
-            },
+            request: AnyRequest::Status { is_detailed: true },
             timeout_ms: 1,
             is_default_timeout: false,
         };
         let now = self.now(at);
         let mut outputs = Vec::new();
-        self.engines[at].step(now, input, port::Turn::Ends, &mut outputs);
-        let Some(port::Output::Answer {
-            result: Ok(AnyReply::Report(report)),
+        self.engines[at].step(now, input, Turn::Ends, &mut outputs);
+        let Some(Output::Answer {
+            result: Ok(AnyReply::Status(report)),
             ..
         }) = outputs.pop()
         else {

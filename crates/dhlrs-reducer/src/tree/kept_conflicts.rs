@@ -51,7 +51,7 @@ pub(crate) struct Losers {
 }
 
 impl KeptConflicts {
-    /// Whether the table can be omitted from an image. Earlier releases can read an image without the table.
+    /// Whether the table can be omitted from an image.
     pub(crate) fn is_blank(&self) -> bool {
         self.cells.is_empty()
             && self.removals.is_empty()

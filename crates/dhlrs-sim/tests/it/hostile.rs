@@ -19,6 +19,7 @@ fn request(world: &World, id: u64, request: Request) -> Message {
         hops: 16,
         timeout_ms: 5_000,
         request,
+        principal: None,
     }))
 }
 
@@ -145,7 +146,7 @@ fn a_flood_of_requests_is_refused_beyond_a_limit() {
         if let Message::Request(request) = &mut message {
             request.target = world.cluster.name(world.first());
             request.store = None;
-            request.request = Request::Status;
+            request.request = Request::Status { is_detailed: false };
         }
         stranger.send(&mut world.cluster, &message);
     }
@@ -205,6 +206,7 @@ fn pages_without_end(world: &mut World, stranger: &mut Stranger, rows: &[ReadRow
                 read: 1,
                 page: pages as u32 + 1,
             }),
+            notes: Vec::new(),
         };
         let result = Ok(Box::new(Reply::Page(Box::new(page))));
         stranger.send(&mut world.cluster, &Message::Reply { id, result });

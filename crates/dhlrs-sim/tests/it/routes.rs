@@ -7,7 +7,13 @@ use crate::world::{World, set};
 
 fn ways(cluster: &mut Cluster, node: dhlrs_sim::NodeIndex) -> Vec<(String, u8)> {
     let name = cluster.name(node);
-    let call = cluster.request(node, &name, None, Request::Status, 1_000);
+    let call = cluster.request(
+        node,
+        &name,
+        None,
+        Request::Status { is_detailed: false },
+        1_000,
+    );
     match cluster.answer(call) {
         Some(Ok(Reply::Status(status))) => status
             .routes
@@ -62,9 +68,13 @@ fn a_name_that_is_cut_off_dies_out_in_a_ring() {
         assert!(known.iter().all(|(name, _)| name != "n3/p"), "{known:?}");
     }
     let target = world.cluster.name(nodes[3]);
-    let asked = world
-        .cluster
-        .request(nodes[0], &target, None, Request::Status, 1_000);
+    let asked = world.cluster.request(
+        nodes[0],
+        &target,
+        None,
+        Request::Status { is_detailed: false },
+        1_000,
+    );
     let refusal = world.wait(asked).unwrap_err();
     assert_eq!(refusal.kind(), RefusalKind::NoRoute);
     world.cluster.heal(wires[2]);

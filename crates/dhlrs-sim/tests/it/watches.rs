@@ -1,6 +1,6 @@
 //! One stream across every hop: no gap and no duplicate, or a word about it.
 
-use dhlrs_engine::Local;
+use dhlrs_engine::Input;
 use dhlrs_sim::Loss;
 
 use crate::world::{World, numbers};
@@ -56,12 +56,12 @@ fn notifications_never_exceed_the_credit_even_across_interruptions() {
     world.cluster.run_for(10_000);
     assert_eq!(world.told(call), numbers(1..=5));
     world.cluster.cut(world.wires[0]);
-    let credit = Local::Credit { call, changes: 3 };
+    let credit = Input::Credit { call, changes: 3 };
     world.cluster.local(watcher, credit);
     world.cluster.heal(world.wires[0]);
     world.cluster.run_for(10_000);
     assert_eq!(world.told(call), numbers(1..=8));
-    let credit = Local::Credit { call, changes: 100 };
+    let credit = Input::Credit { call, changes: 100 };
     world.cluster.local(watcher, credit);
     world.cluster.run_for(1_000);
     assert_eq!(world.told(call), numbers(1..=20));
@@ -77,7 +77,7 @@ fn a_watch_that_falls_behind_is_notified_of_how_much_it_missed() {
         world.written(write);
     }
     world.cluster.run_for(100);
-    let credit = Local::Credit { call, changes: 100 };
+    let credit = Input::Credit { call, changes: 100 };
     world.cluster.local(watcher, credit);
     world.cluster.run_for(1_000);
     let mut expected = numbers(1..=3);

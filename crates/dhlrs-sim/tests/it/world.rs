@@ -3,7 +3,7 @@
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_engine::CallId;
 use dhlrs_sim::{Cluster, Fate, Happening, NodeIndex, WireId};
-use dhlrs_wire::{Delivery, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch, Written};
+use dhlrs_wire::{Delivery, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch, WriteOutcome};
 
 pub(crate) const ORDERS: &str = "orders";
 
@@ -77,7 +77,7 @@ impl World {
     }
 
     #[track_caller]
-    pub(crate) fn written(&mut self, call: CallId) -> Written {
+    pub(crate) fn written(&mut self, call: CallId) -> WriteOutcome {
         match self.wait(call) {
             Ok(Reply::Written(written)) => written,
             other => panic!("{other:?}"),

@@ -16,32 +16,32 @@ const RECORD_BYTES_MAX: usize = 4 << 10;
 const SLACK_BYTES: u64 = 64;
 
 /// Whether a write makes the tree of an owned store larger.
-pub(crate) fn grows_owned(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
+pub(crate) fn grows_owned(bag: &Bag, intent: &Intent) -> bool {
     // The program that makes room may need a lock.
-    let is_lock = Extra::ttls(extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held))
+    let is_lock = Extra::ttls(&intent.extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held))
         && dhlrs_codec::encoded_bytes(&intent.edits, RECORD_BYTES_MAX).is_ok();
-    if is_lock || only_removes(intent, extras) {
+    if is_lock || only_removes(intent) {
         return false;
     }
-    let after = tried(bag, intent, extras);
+    let after = tried(bag, intent);
     after.len() > bag.len() || after.memory_bytes() > bag.memory_bytes() + SLACK_BYTES
 }
 
 /// Like [`grows_owned`], but members may also write their own records, and move jobs.
-pub(crate) fn grows_strong(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
+pub(crate) fn grows_strong(bag: &Bag, intent: &Intent) -> bool {
     let is_upkeep = intent.edits.iter().any(|guarded| {
         matches!(guarded.edit, Edit::Move { .. }) || is_record_of_members(&guarded.edit)
     });
-    (!is_upkeep || fills_disks(bag, intent, extras)) && grows_owned(bag, intent, extras)
+    (!is_upkeep || fills_disks(bag, intent)) && grows_owned(bag, intent)
 }
 
 /// A replica keeps the events of each write, so only a write that shrinks the tree helps.
-pub(crate) fn grows_replica(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
-    !only_removes(intent, extras) && tried(bag, intent, extras).memory_bytes() >= bag.memory_bytes()
+pub(crate) fn grows_replica(bag: &Bag, intent: &Intent) -> bool {
+    !only_removes(intent) && tried(bag, intent).memory_bytes() >= bag.memory_bytes()
 }
 
 /// Whether a write may add bag nodes, or more than a few bytes to the log of a cluster.
-pub(crate) fn fills_disks(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
+pub(crate) fn fills_disks(bag: &Bag, intent: &Intent) -> bool {
     let edits = || intent.edits.iter().map(|guarded| &guarded.edit);
     // A queue moves an item into a bag that it creates, and records the attempts there.
     let moved_to = edits().find_map(|edit| {
@@ -85,10 +85,10 @@ pub(crate) fn fills_disks(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool 
         }
         _ => false,
     };
-    !edits().all(is_harmless) || !Extra::adds(extras).all(|(path, _)| exists(path))
+    !edits().all(is_harmless) || !Extra::adds(&intent.extras).all(|(path, _)| exists(path))
 }
 
-fn only_removes(intent: &Intent, extras: &[Extra]) -> bool {
+fn only_removes(intent: &Intent) -> bool {
     let removes = |edit: &Edit| {
         matches!(
             edit,
@@ -97,14 +97,15 @@ fn only_removes(intent: &Intent, extras: &[Extra]) -> bool {
     };
     intent.edits.iter().all(|guarded| removes(&guarded.edit))
         && intent.emitted.is_empty()
-        && Extra::adds(extras).next().is_none()
+        && Extra::adds(&intent.extras).next().is_none()
 }
 
 /// Applies a write to a fork of the tree. The real write refuses the edits that fail here.
-fn tried(bag: &Bag, intent: &Intent, extras: &[Extra]) -> Bag {
+fn tried(bag: &Bag, intent: &Intent) -> Bag {
     let mut bag = bag.clone();
     let adds = Vec::from_iter(
-        Extra::adds(extras).map(|(path, amount)| Edit::set(path.clone(), amount.clone()).into()),
+        Extra::adds(&intent.extras)
+            .map(|(path, amount)| Edit::set(path.clone(), amount.clone()).into()),
     );
     for guarded in intent
         .edits

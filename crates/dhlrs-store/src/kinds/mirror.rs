@@ -209,7 +209,7 @@ impl Mirror {
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.is_writing {
-            return owned::order(state, intent, &[], revision, room);
+            return owned::order(state, intent, revision, room);
         }
         let (own, original) = (&state.config.name, self.original());
         let message =

@@ -116,7 +116,6 @@ impl Ground for OwnedTree<'_> {
 pub(crate) fn order(
     state: &mut State,
     intent: &Intent,
-    extras: &[Extra],
     revision: u64,
     room: Room,
 ) -> Result<(Ordered, Decided), Refusal> {
@@ -133,7 +132,7 @@ pub(crate) fn order(
         ..
     } = &mut state.head;
     let bindings = &state.config.bindings;
-    let edits = Edits::of(intent, extras);
+    let edits = Edits::of(intent);
     let mut tree = OwnedTree::new(bag, edits, Expiring::new(deadlines, edits)?);
     let mut ordered = order_on(&mut tree, materialised, bindings, edits, revision, room)?;
     ordered.deadlines = tree.expiring.finish(tree.bag).inspect_err(|_| {

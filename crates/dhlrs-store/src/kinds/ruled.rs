@@ -44,7 +44,7 @@ pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
 use crate::kinds::ruled::own_facts::OwnFacts;
 use crate::kinds::ruled::sources::Sources;
 use crate::port::Source;
-use crate::port::provenance::{Provenance, WholeState};
+use crate::port::provenance::WholeState;
 use crate::request::ErrandId;
 use crate::serving::forward::cause::answer_id;
 use crate::serving::forward::named;
@@ -250,9 +250,9 @@ impl Ruled {
     }
 
     /// Queues the new revisions and the tree of a store that the rules read.
-    pub(crate) fn source(&mut self, now: Time, source: Source, provenance: Provenance) {
+    pub(crate) fn source(&mut self, now: Time, source: Source) {
         let resumed = self.progress.as_ref().filter(|_| self.resumes);
-        self.sources.push(now, source, provenance, resumed);
+        self.sources.push(now, source, resumed);
     }
 
     /// Forgets the stores that the rules no longer depend on. Call it when the stores of the process have changed.

@@ -7,7 +7,7 @@ pub(crate) mod timed_nodes;
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Edit, MsgId};
-use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
+use dhlrs_wire::{Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
 
 use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
@@ -100,7 +100,6 @@ impl Strong {
         &self,
         state: &mut State,
         intent: &Intent,
-        extras: &[Extra],
         revision: u64,
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
@@ -111,8 +110,8 @@ impl Strong {
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
 
-        let intent = replacing_attributes(&state.head.bag, intent, extras);
-        let (mut ordered, decided) = owned::order(state, &intent, extras, revision, room)?;
+        let intent = replacing_attributes(&state.head.bag, intent);
+        let (mut ordered, decided) = owned::order(state, &intent, revision, room)?;
         end_replaced_deadlines(state, &mut ordered);
         Ok((ordered, decided))
     }

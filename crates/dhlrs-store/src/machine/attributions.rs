@@ -88,7 +88,7 @@ impl Store {
         request: &AnyRequest,
     ) -> Option<Writer> {
         let reason = match request {
-            AnyRequest::Write { intent, .. } => intent.reason.as_deref(),
+            AnyRequest::Write(intent) => intent.reason.as_deref(),
             AnyRequest::Drafts(DraftsRequest::Apply { .. }) => Some(APPLY_REASON),
             _ => return None,
         };

@@ -1,7 +1,7 @@
 //! Counts the memory of a store, and refuses the writes for which memory or disks have no room.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind, WriteOrigin};
+use dhlrs_wire::{Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::kinds::Kind;
 use crate::kinds::growth::{fills_disks, grows_owned, grows_replica, grows_strong};
@@ -86,7 +86,7 @@ impl Store {
     }
 
     /// Refuses a write that would grow a full store.
-    pub(super) fn check_room(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
+    pub(super) fn check_room(&self, intent: &Intent) -> Result<(), Refusal> {
         let is_full = self.state.memory.pressure == MemoryPressure::Full;
         let bag = &self.state.head.bag;
         let usual = || {
@@ -97,13 +97,13 @@ impl Store {
             )
         };
         let message = match &self.kind {
-            Kind::Owned if is_full && grows_owned(bag, intent, extras) => usual(),
-            Kind::Strong(own) if own.group.lacks_room && fills_disks(bag, intent, extras) => {
+            Kind::Owned if is_full && grows_owned(bag, intent) => usual(),
+            Kind::Strong(own) if own.group.lacks_room && fills_disks(bag, intent) => {
                 "the disks of the cluster are nearly full: remove data, or free space on the disks"
                     .to_owned()
             }
             Kind::Strong(own)
-                if (is_full || own.group.lacks_memory) && grows_strong(bag, intent, extras) =>
+                if (is_full || own.group.lacks_memory) && grows_strong(bag, intent) =>
             {
                 format!(
                     "the memory of a member is full: remove data, or give the members {MORE_MEMORY}"
@@ -113,7 +113,7 @@ impl Store {
             Kind::Replicated(own) if !own.can_compact() && !self.state.memory.is_explicit => {
                 return Ok(());
             }
-            Kind::Replicated(_) if is_full && grows_replica(bag, intent, extras) => usual(),
+            Kind::Replicated(_) if is_full && grows_replica(bag, intent) => usual(),
             // Rule stores and mirrors would be wrong if they left out changes.
             _ => return Ok(()),
         };
@@ -122,12 +122,12 @@ impl Store {
 
     /// Returns the refusal that makes a forward wait for room. It must consume no counter, because a forward skips such
     /// a message.
-    pub(super) fn forward_obstacle(&self, intent: &Intent, extras: &[Extra]) -> Option<Refusal> {
+    pub(super) fn forward_obstacle(&self, intent: &Intent) -> Option<Refusal> {
         if intent.origin() != WriteOrigin::Forward {
             return None;
         }
         let full = self
-            .check_room(intent, extras)
+            .check_room(intent)
             .err()
             .or_else(|| self.kind.replica()?.check_feeds().err())?;
         Some(Refusal::new(RefusalKind::Unavailable, full.message()))

@@ -112,7 +112,7 @@ impl Store {
     /// record, so a deposed leader cannot answer.
     fn write_lock(&mut self, now: Time, ask: &Ask) -> AnyAnswer {
         let request = &ask.request;
-        let extras = [Extra::Expire {
+        let extras = vec![Extra::Expire {
             path: request.path.clone(),
             ttl: Some(request.ttl()),
         }];
@@ -133,8 +133,9 @@ impl Store {
             stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
             cause: Vec::new(),
             emitted: Vec::new(),
+            extras,
         };
-        let mut reply = self.execute(now, &ask.caller, &intent, &extras, None)?;
+        let mut reply = self.execute(now, &ask.caller, &intent, None)?;
         self.state.tickets.require_sync();
         if let (AnyReply::Written(written), Some(token)) = (&mut reply, token) {
             written.revision.number = token;

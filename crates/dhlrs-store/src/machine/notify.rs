@@ -189,6 +189,7 @@ impl Store {
             stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
             cause,
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         self.state.emitted.push(intent, out);
         if self.state.is_open() {

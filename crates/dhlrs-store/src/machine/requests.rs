@@ -34,11 +34,11 @@ impl Store {
         match request {
             AnyRequest::OpenSession => open_session(state, id, caller, out),
             AnyRequest::CloseSession { session } => close_session(state, id, caller, session, out),
-            AnyRequest::Write { intent, extras } => {
+            AnyRequest::Write(intent) => {
                 if principal.is_some_and(|principal| !principal.writes_whole(&state.config.name)) {
                     state.checks.writer = CheckedWriter::Scoped;
                 }
-                self.write(now, id, caller, &intent, &extras, out);
+                self.write(now, id, caller, &intent, out);
                 self.state.checks.writer = CheckedWriter::Trusted;
             }
             AnyRequest::Read(read)
@@ -114,16 +114,12 @@ impl Store {
                 out.push(answer(page.map(AnyReply::ChangesPage)));
             }
             // The engine splits a list of writes.
-            AnyRequest::Status
-            | AnyRequest::Report { .. }
-            | AnyRequest::Topics
-            | AnyRequest::Indexes
+            AnyRequest::Status { .. }
             | AnyRequest::Roster(_)
             | AnyRequest::Admin(_)
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)
             | AnyRequest::PruneBlobs { .. }
-            | AnyRequest::Delegated(_)
             | AnyRequest::Writes(_) => {
                 let message = "this request must be sent to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));

@@ -26,10 +26,7 @@ impl Store {
     #[doc(hidden)]
     #[must_use]
     pub fn indexes(&self) -> Vec<IndexReport> {
-        self.serving
-            .searches
-            .indexes
-            .reports(&self.state.config.name)
+        self.serving.searches.indexes.reports()
     }
 
     pub(super) fn search(

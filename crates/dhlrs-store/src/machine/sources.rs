@@ -12,7 +12,7 @@ use crate::kinds::replicated::replica::Replica;
 use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
-use crate::port::provenance::Provenance;
+
 use crate::port::strong::Role;
 use crate::port::{Output, Outputs, Revised, Source};
 use crate::serving::readers::{CatchUp, StoreCatalog};
@@ -42,7 +42,7 @@ impl Store {
             && let Some(mut source) = self.source()
         {
             source.revised.extend(revised);
-            out.push(Output::Shown(Box::new(source), self.provenance()));
+            out.push(Output::Shown(Box::new(source)));
         }
     }
 
@@ -52,26 +52,18 @@ impl Store {
     pub fn source(&self) -> Option<Source> {
         let is_ready = self.is_complete()
             || self.kind.mirror().is_some() && MirrorFault::IncompleteIsEmpty.is_planted();
-        (self.state.is_open() && is_ready).then(|| Source {
-            is_replicated: matches!(self.kind, Kind::Replicated(_) | Kind::Strong(_))
-                || self.kind.rules().is_some_and(Ruled::reads_replicas),
-            revised: self.serving.readers.backlog.to_vec(),
-            ..self.state.published_source()
-        })
-    }
-
-    /// Returns the store's age and the rule store snapshots that accompany [`source`](Self::source).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn provenance(&self) -> Provenance {
         let (published, states) = (&self.state.published, &self.serving.readers.states);
-        Provenance {
+        (self.state.is_open() && is_ready).then(|| Source {
             up_to_date: published.standing.up_to_date,
             states: self
                 .kind
                 .rules()
                 .map(|_| states.published(published.revision).cloned().collect()),
-        }
+            is_replicated: matches!(self.kind, Kind::Replicated(_) | Kind::Strong(_))
+                || self.kind.rules().is_some_and(Ruled::reads_replicas),
+            revised: self.serving.readers.backlog.to_vec(),
+            ..self.state.published_source()
+        })
     }
 
     /// Notifies the rules that the other stores of the process have changed.

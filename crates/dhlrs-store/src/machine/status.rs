@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_clock::Time;
-use dhlrs_wire::{FeedsStatus, PartPhase, Problem, ProblemKind, StoreReport, StoreStatus};
+use dhlrs_wire::{FeedsStatus, PartPhase, Problem, ProblemKind, StoreStatus};
 
 use crate::config::Authority;
 use crate::kinds::Kind;
@@ -56,26 +56,6 @@ impl Store {
         root.attributes().get(name).cloned()
     }
 
-    /// Returns the phases of the store and of its forwards. `O(forwards)`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn phases(&self) -> StoreReport {
-        let (state, forwards) = (&self.state, &self.serving.forwards);
-        let phase = match (&state.phase, &self.kind) {
-            (Phase::Opening, _) => PartPhase::Starting,
-            (Phase::Fenced { .. }, _) => PartPhase::Stopped,
-            (Phase::Open, Kind::Owned | Kind::Replicated(_) | Kind::Ruled(_)) => PartPhase::Running,
-            (Phase::Open, Kind::Strong(strong)) => strong.phase(),
-            (Phase::Open, Kind::Mirror(_)) => Mirror::phase(state),
-        };
-        let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
-        StoreReport {
-            phase,
-            forwards: forwards.phases(&state.head),
-            cluster: member.map(|member| member.cluster.clone()),
-        }
-    }
-
     /// Returns the problems of all parts of the store.
     #[doc(hidden)]
     pub fn problems(&mut self, now: Time) -> Vec<Problem> {
@@ -102,11 +82,23 @@ impl Store {
         problems.into_iter().map(in_store).collect()
     }
 
-    /// Returns the status of the store, for `dhlrs status`.
+    /// Returns the status of the store, without its backlogs and indexes. `O(forwards)`.
     #[must_use]
     pub fn status(&self) -> StoreStatus {
         let (state, serving) = (&self.state, &self.serving);
+        let phase = match (&state.phase, &self.kind) {
+            (Phase::Opening, _) => PartPhase::Starting,
+            (Phase::Fenced { .. }, _) => PartPhase::Stopped,
+            (Phase::Open, Kind::Owned | Kind::Replicated(_) | Kind::Ruled(_)) => PartPhase::Running,
+            (Phase::Open, Kind::Strong(strong)) => strong.phase(),
+            (Phase::Open, Kind::Mirror(_)) => Mirror::phase(state),
+        };
+        let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
         StoreStatus {
+            phase,
+            cluster: member.map(|member| member.cluster.clone()),
+            backlogs: Vec::new(),
+            indexes: Vec::new(),
             name: state.config.name.to_string(),
             authority: self.kind.name().to_string(),
             state: match &state.phase {

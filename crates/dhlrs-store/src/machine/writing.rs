@@ -42,25 +42,22 @@ impl Store {
         id: RequestId,
         caller: &Caller,
         intent: &Intent,
-        extras: &[Extra],
         out: &mut Outputs,
     ) {
         if !self.judges(id, out) || !self.state.takes_more(id, out) {
             return;
         }
-        match admit(&self.state.head, caller, intent, extras) {
+        match admit(&self.state.head, caller, intent) {
             // A strong store requires a session. Without a session, a refusal is not logged, so no quorum would confirm
             // the refusal.
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
             }
-            Admission::Judge { .. }
-                if let Some(refusal) = self.forward_obstacle(intent, extras) =>
-            {
+            Admission::Judge { .. } if let Some(refusal) = self.forward_obstacle(intent) => {
                 self.state.tickets.answer(id, Err(refusal));
             }
             Admission::Judge { .. }
-                if let Some(keyed) = Keyed::of(now, extras)
+                if let Some(keyed) = Keyed::of(now, &intent.extras)
                     && let Some(refusal) = keyed.obstacle(&self.state.head) =>
             {
                 self.state.tickets.answer(id, Err(refusal));
@@ -71,10 +68,10 @@ impl Store {
                 }
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
-                let result = self.execute(now, caller, intent, extras, session);
-                self.note_lock_write(extras, &result, out);
+                let result = self.execute(now, caller, intent, session);
+                self.note_lock_write(&intent.extras, &result, out);
                 self.warn_of_equal_value(intent, &result, out);
-                if requires_sync(intent, extras, &result) {
+                if requires_sync(intent, &result) {
                     self.state.tickets.require_sync();
                 }
                 self.resolving().reset_missing(out);
@@ -86,7 +83,7 @@ impl Store {
             // The messages behind one that waits for room get its reason, which their sender shows in its status.
             Admission::Refused(refusal)
                 if matches!(refusal.kind(), RefusalKind::OutOfOrder { .. })
-                    && let Some(full) = self.forward_obstacle(intent, extras) =>
+                    && let Some(full) = self.forward_obstacle(intent) =>
             {
                 self.state
                     .tickets
@@ -102,14 +99,13 @@ impl Store {
         now: Time,
         caller: &Caller,
         intent: &Intent,
-        extras: &[Extra],
         session: Option<MsgId>,
     ) -> AnyAnswer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
-        let keyed = Keyed::of(now, extras);
+        let keyed = Keyed::of(now, &intent.extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
             Some(answer) => Judged::without_effect(answer, session),
-            None => match self.judge(now, caller, intent, extras, session) {
+            None => match self.judge(now, caller, intent, session) {
                 Ok(decided) => {
                     Judged::accepted(&self.state.head, caller, intent, session, keyed, decided)
                 }
@@ -139,27 +135,27 @@ impl Store {
         now: Time,
         caller: &Caller,
         intent: &Intent,
-        extras: &[Extra],
         session: Option<MsgId>,
     ) -> Result<(Ordered, Decided), Refusal> {
-        check_envelope(intent, extras)?;
+        check_envelope(intent)?;
         let rest = self.serving.forwards.without_echoes(intent);
         if rest.as_ref().is_some_and(|rest| rest.edits.is_empty()) {
             return Ok((Ordered::default(), Decided::Ops(Vec::new())));
         }
         let intent = rest.as_ref().unwrap_or(intent);
-        self.guards().check(intent, extras)?;
-        self.check_room(intent, extras)?;
+        self.guards().check(intent)?;
+        self.check_room(intent)?;
         let revision = self.state.head.next_revision();
         let mut room = Room::new(self.state.config.logged);
         room.take_meta(revision, caller, intent)?;
         if session.is_some() {
-            let has_receipt = extras.iter().any(|extra| matches!(extra, Extra::Once(_)));
-            room.take_answer(
-                intent.atomic && Edits::of(intent, extras).len() == 1 && !has_receipt,
-            )?;
+            let has_receipt = intent
+                .extras
+                .iter()
+                .any(|extra| matches!(extra, Extra::Once(_)));
+            room.take_answer(intent.atomic && Edits::of(intent).len() == 1 && !has_receipt)?;
         }
-        self.with_kind(|kind, cx| kind.order(cx, now, caller, (intent, extras), revision, room))
+        self.with_kind(|kind, cx| kind.order(cx, now, caller, intent, revision, room))
     }
 
     /// Orders the writes of triggers while the open commit group has room.
@@ -169,7 +165,7 @@ impl Store {
         {
             let caller = Caller::own(self.state.config.node.clone());
             let origin = self.begin_attribution(None, emitted.intent.reason.as_deref());
-            if let Err(refusal) = self.execute(now, &caller, &emitted.intent, &[], None) {
+            if let Err(refusal) = self.execute(now, &caller, &emitted.intent, None) {
                 self.note_refused_trigger(now, &refusal);
                 out.push(Output::Warning(format!(
                     "a trigger's write was refused: {refusal}"
@@ -234,9 +230,10 @@ impl Store {
                 stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
                 cause: cause.clone(),
                 emitted: Vec::new(),
+                extras: Vec::new(),
             };
             self.set_concluding(true);
-            let result = self.execute(now, &caller, &intent, &[], None);
+            let result = self.execute(now, &caller, &intent, None);
             self.set_concluding(false);
             let refused = match result {
                 Ok(dhlrs_wire::AnyReply::Written(written)) => written.refusals.into_iter().next(),

@@ -9,27 +9,6 @@ use dhlrs_rules::FactType;
 
 use crate::durable::freshness::UpToDate;
 
-/// Additional data for a [`Source`](crate::Source). It is separate because fields cannot be added to that released
-/// type.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct Provenance {
-    /// When the store was last up to date. `None`: the store depends on no mirror.
-    pub(crate) up_to_date: Option<UpToDate>,
-    /// The newest complete snapshots of a rule store, the oldest first. `None`: each revision of the store is a
-    /// complete snapshot.
-    pub(crate) states: Option<Vec<Arc<WholeState>>>,
-}
-
-impl Provenance {
-    pub(crate) const fn aged(up_to_date: UpToDate) -> Self {
-        Self {
-            up_to_date: Some(up_to_date),
-            states: None,
-        }
-    }
-}
-
 /// The tree of a rule store after a step of its rules. A step can produce several revisions, or none.
 #[derive(Clone, Debug)]
 pub(crate) struct WholeState {

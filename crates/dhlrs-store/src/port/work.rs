@@ -27,7 +27,7 @@ pub(crate) enum Task {
     Replay(RequestId, Box<LogReplay>),
 }
 
-/// The result of a [`Work`], for [`ExtendedInput::Worked`](crate::ExtendedInput::Worked).
+/// The result of a [`Work`], for [`Input::Worked`](crate::Input::Worked).
 #[derive(Debug)]
 pub struct Worked(pub(crate) Done);
 

@@ -194,6 +194,7 @@ impl Reads {
                 revision,
                 rows,
                 next: None,
+                notes: Vec::new(),
             }));
         };
         let own_bytes = match source.is_own {
@@ -211,6 +212,7 @@ impl Reads {
             revision,
             rows,
             next,
+            notes: Vec::new(),
         }))
     }
 
@@ -233,6 +235,7 @@ impl Reads {
             revision,
             rows,
             next,
+            notes: Vec::new(),
         }
     }
 
@@ -292,6 +295,7 @@ impl Reads {
                 revision,
                 rows,
                 next: self.after(cursor, has_more),
+                notes: Vec::new(),
             })));
         }
         let Rest::Read(rest) = &mut held.rest else {
@@ -312,6 +316,7 @@ impl Reads {
             revision,
             rows,
             next: self.after(cursor, has_more),
+            notes: Vec::new(),
         })))
     }
 

@@ -149,20 +149,18 @@ impl Resolving<'_> {
             }
             Ok(Located::Here(source)) => {
                 let examined = read.has_several_rows().then(|| read.clone());
-                Ok(match self.reads.first_page(now, &caller, *read, *source) {
-                    AnyReply::Page(page)
-                        if let Some(read) = &examined
-                            && let Some(note) = self.read_note(read, &page.rows) =>
-                    {
-                        AnyReply::NotedPage(page, vec![note])
-                    }
-                    reply => reply,
-                })
+                let mut reply = self.reads.first_page(now, &caller, *read, *source);
+                if let (AnyReply::Page(page), Some(read)) = (&mut reply, &examined) {
+                    let note = self.read_note(read, &page.rows);
+                    page.notes.extend(note);
+                }
+                Ok(reply)
             }
             Ok(Located::Missing) => Ok(AnyReply::Page(Box::new(dhlrs_wire::Page {
                 revision: self.state.revision(),
                 rows: Vec::new(),
                 next: None,
+                notes: Vec::new(),
             }))),
             Err(refusal) => Err(refusal),
         };

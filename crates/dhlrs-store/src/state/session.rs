@@ -13,8 +13,6 @@ use crate::durable::session::{Opener, Session, SessionId, SessionImage};
 
 /// The maximum number of answers kept for one session.
 pub const SESSION_ANSWERS_MAX: usize = 1_024;
-/// The maximum size in bytes of one kept answer. A longer answer is kept without its details.
-pub const ANSWER_BYTES_MAX: usize = 1_024;
 /// The maximum number of sessions per source: the source's own sessions, and the sessions of its forwards to this
 /// store. If the session of a forward is dropped, the forward sends its unanswered messages twice.
 pub const SOURCE_SESSIONS_MAX: usize = 4 + 2 * FORWARDS_MAX;

@@ -12,12 +12,12 @@ use dhlrs_wire::{
     WriteOrigin, WriteOutcome,
 };
 
+use crate::durable::answer;
 use crate::durable::record::{OwnChange, OwnWritten, Record, SessionAnswer};
 use crate::durable::session::StoredKey;
 use crate::request::Caller;
 use crate::state::head::Head;
 use crate::write::idempotency::Keyed;
-use crate::write::intent::encode_answer;
 use crate::write::order::Ordered;
 
 /// The effect of an accepted write that changed stored data: tree operations, or a replica's events.
@@ -200,7 +200,7 @@ fn kept(session: Option<MsgId>, result: &AnyAnswer) -> Option<SessionAnswer> {
     session.map(|MsgId { session, counter }| SessionAnswer {
         session,
         counter,
-        answer: encode_answer(result),
+        answer: answer::encode(result),
     })
 }
 

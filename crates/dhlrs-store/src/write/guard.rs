@@ -20,14 +20,13 @@ pub(crate) struct Guards<'a> {
 
 impl Guards<'_> {
     /// Refuses a write if one of its preconditions fails, or if it refers to a revision that this store has never had.
-    pub(crate) fn check(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
-        Extra::check_count(extras)?;
+    pub(crate) fn check(&self, intent: &Intent) -> Result<(), Refusal> {
         let numbers = intent.edits.iter().map(|edit| match edit.precondition {
             Some(Precondition::Revision(number)) => number,
             _ => 0,
         });
         self.check_revision(intent.incarnation, numbers.max().unwrap_or(0))?;
-        extras.iter().try_for_each(|extra| match extra {
+        intent.extras.iter().try_for_each(|extra| match extra {
             Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
             Extra::Lead(lead) if self.lead != Some(*lead) => {
                 Err(failed("the store has a new leader".to_owned()))

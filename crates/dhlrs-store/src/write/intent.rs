@@ -2,15 +2,13 @@
 
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision,
-    WriteOrigin,
+    AnyAnswer, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Revision, WriteOrigin,
 };
 
+use crate::durable::answer;
 use crate::request::Caller;
 use crate::state::head::Head;
-use crate::state::session::{ANSWER_BYTES_MAX, Verdict};
-
-use dhlrs_codec as codec;
+use crate::state::session::Verdict;
 
 /// The name prefix of the root attributes that store the position in a topic of commands.
 #[doc(hidden)]
@@ -28,10 +26,10 @@ pub(crate) enum Admission {
 }
 
 /// Checks only the envelope. Costs `O(log sessions)`.
-pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Extra]) -> Admission {
+pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
     // A call within the process cannot arrive twice, so it needs no session.
     if caller.neighbour.is_none() {
-        return match check_envelope(intent, extras) {
+        return match check_envelope(intent) {
             Ok(()) => Admission::Judge { session: None },
             Err(refusal) => Admission::Refused(refusal),
         };
@@ -46,12 +44,14 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
         Verdict::Next => Admission::Judge {
             session: Some(intent.msg_id),
         },
-        Verdict::Kept { answer, ticket } => match decode_answer(&answer) {
-            Some(result) => Admission::Answered { ticket, result },
-            None => Admission::Answered {
-                ticket,
-                result: Err(already_applied(head)),
-            },
+        Verdict::Kept { answer, ticket } => Admission::Answered {
+            ticket,
+            result: answer::decode(&answer).unwrap_or_else(|error| {
+                let message = format!(
+                    "cannot decode the stored answer to write {counter} of the session: {error}"
+                );
+                Err(Refusal::new(RefusalKind::Invalid, message).with_unknown_outcome())
+            }),
         },
         Verdict::Forgotten => Admission::Answered {
             ticket: 0,
@@ -67,8 +67,8 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
 
 /// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never retry an
 /// acknowledged write, and a lock must not get a second holder.
-pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswer) -> bool {
-    let is_held = Extra::ttls(extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
+pub(crate) fn requires_sync(intent: &Intent, result: &AnyAnswer) -> bool {
+    let is_held = Extra::ttls(&intent.extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
     let is_consumed = intent
         .edits
         .last()
@@ -98,9 +98,11 @@ pub(crate) fn unknown_session() -> Refusal {
 
 /// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal from this check consumes the
 /// session counter.
-pub(crate) fn check_envelope(intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
+pub(crate) fn check_envelope(intent: &Intent) -> Result<(), Refusal> {
     let refuse = |kind, message: String| Err(Refusal::new(kind, message));
-    if intent.edits.is_empty() && intent.emitted.is_empty() && !extras.iter().any(Extra::has_effect)
+    if intent.edits.is_empty()
+        && intent.emitted.is_empty()
+        && !intent.extras.iter().any(Extra::has_effect)
     {
         let message = "an intent must contain edits or events".to_owned();
         return refuse(RefusalKind::Invalid, message);
@@ -128,36 +130,4 @@ fn already_applied(head: &Head) -> Refusal {
         RefusalKind::AlreadyApplied { revision },
         "the write was already applied; its answer is no longer kept",
     )
-}
-
-/// Encodes an answer for its session, in the stored form of a [`Reply`]. An answer that is too long loses its details.
-pub(crate) fn encode_answer(result: &AnyAnswer) -> Vec<u8> {
-    let stored = result.as_ref().map(|reply| match reply {
-        AnyReply::Written(written) => Reply::Written(written.clone().into()),
-        _ => Reply::Done,
-    });
-    if let Ok(bytes) = codec::encode(&stored, ANSWER_BYTES_MAX) {
-        return bytes;
-    }
-    let short = match stored {
-        Ok(Reply::Written(mut written)) => {
-            written.first_skipped.clear();
-            Ok(Reply::Written(written))
-        }
-        Ok(other) => Ok(other),
-        Err(refusal) => {
-            let message: String = refusal
-                .message()
-                .chars()
-                .take(ANSWER_BYTES_MAX / 8)
-                .collect();
-            Err(Refusal::new(refusal.kind(), message))
-        }
-    };
-    codec::encode(&short, ANSWER_BYTES_MAX).unwrap_or_default()
-}
-
-fn decode_answer(bytes: &[u8]) -> Option<AnyAnswer> {
-    let stored: Result<Reply, Refusal> = codec::decode(bytes, ANSWER_BYTES_MAX).ok()?;
-    Some(stored.map(AnyReply::from))
 }

@@ -11,6 +11,7 @@ use dhlrs_bag::{
     Value, marks,
 };
 use dhlrs_path::Path;
+use dhlrs_policy::{PolicyError, PolicyErrorKind};
 use dhlrs_resolver::{Bindings, Bound, BoundWrite};
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{
@@ -59,10 +60,10 @@ pub(crate) struct Edits<'a> {
 }
 
 impl<'a> Edits<'a> {
-    pub(crate) fn of(intent: &'a Intent, extras: &'a [Extra]) -> Self {
+    pub(crate) fn of(intent: &'a Intent) -> Self {
         Self {
             edits: &intent.edits,
-            extras,
+            extras: &intent.extras,
             atomic: intent.atomic,
             origin: intent.origin(),
         }
@@ -135,13 +136,7 @@ impl<'a> Part<'a> {
             }
             _ => dhlrs_policy::added(present, amount),
         };
-        let sum = sum.map_err(|error| {
-            refuse(&error).with_cause(match present {
-                Some(Value::Float(_)) if !ground.adds_to_floats() => Some(RefusalCause::AddToFloat),
-                Some(Value::Text(_)) => Some(RefusalCause::AddToText),
-                _ => None,
-            })
-        })?;
+        let sum = sum.map_err(|error| refuse(&error).with_cause(cause_of_add(&error)))?;
         Ok(Cow::Owned(Edit::set(path.clone(), sum).into()))
     }
 }
@@ -446,4 +441,13 @@ fn refusal(edit: &GuardedEdit, error: &EditError) -> Refusal {
         _ => String::new(),
     };
     Refusal::new(kind, format!("{error}{hint}"))
+}
+
+/// Returns the specific cause for which an add was refused, if it has one.
+pub(crate) fn cause_of_add(error: &PolicyError) -> Option<RefusalCause> {
+    match error.operand() {
+        Some(Value::Float(_)) => Some(RefusalCause::AddToFloat),
+        Some(Value::Text(_)) => Some(RefusalCause::AddToText),
+        _ => (error.kind() == PolicyErrorKind::HasPolicy).then_some(RefusalCause::AddUnderPolicy),
+    }
 }

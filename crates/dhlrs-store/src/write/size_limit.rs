@@ -5,10 +5,10 @@ use dhlrs_codec as codec;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
 use serde::Serialize;
 
+use crate::durable::answer::ANSWER_BYTES_MAX;
 use crate::durable::record::RECORD_BYTES_MAX;
 use crate::planted::WriteFault;
 use crate::request::Caller;
-use crate::state::session::ANSWER_BYTES_MAX;
 
 /// The size in bytes of a record's tags and flags.
 const FRAME_BYTES: usize = 4;

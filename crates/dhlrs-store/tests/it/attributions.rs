@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_store::port::{Input, Output, Turn};
 use dhlrs_store::{AttributionSource, Recovered, RequestId, Store};
+use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::AnyRequest;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 

@@ -6,13 +6,10 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::Policies;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{
-    Caller, Config, ExtendedInput, ExtendedOutput, Input, Output, Publication, Recovered,
-    RequestId, Store,
-};
+use dhlrs_store::{Caller, Config, Input, Output, Publication, Recovered, RequestId, Store, Turn};
 use dhlrs_wire::{
-    Delivery, ExtendedRequest, Extra, Intent, Page, Read, ReadTree, Refusal, Reply, Request,
-    Revision, Selection, View, Written,
+    Delivery, Extra, Intent, Page, Read, ReadTree, Refusal, RefusalKind, Reply, Request, Revision,
+    Selection, View, WriteOutcome,
 };
 
 pub(crate) struct Bench {
@@ -31,8 +28,9 @@ pub(crate) struct Bench {
     pub(crate) continues: bool,
     /// Outputs that the test has not examined yet.
     pub(crate) outputs: Vec<Output>,
-    /// Outputs of the extended port that the test has not examined yet. `None`: inputs go to the plain port.
-    pub(crate) extended: Option<Vec<ExtendedOutput>>,
+    /// The jobs, batches of writes and messages to Raft that the test has not examined yet. `None`: the bench runs each job at
+    /// once, and refuses each batch, so that a forward sends its messages one by one.
+    pub(crate) held: Option<Vec<Output>>,
     pub(crate) publications: Vec<Publication>,
     /// The functions of the process from its next start on.
     pub(crate) policies: Policies,
@@ -108,7 +106,7 @@ impl Bench {
             syncs: 0,
             continues: false,
             outputs: Vec::new(),
-            extended: None,
+            held: None,
             policies: Policies::default(),
             next_request: 0,
         };
@@ -153,54 +151,32 @@ impl Bench {
     }
 
     pub(crate) fn handle(&mut self, input: Input) {
-        if self.extended.is_some() {
-            return self.handle_extended(input.into());
-        }
         let mut outputs = Vec::new();
-        self.store.handle(self.now, input, &mut outputs);
+        self.store.step(self.now, input, Turn::Ends, &mut outputs);
         self.execute(outputs);
     }
 
-    /// A write through the extended port.
     pub(crate) fn write_with(
         &mut self,
         caller: Caller,
         intent: Intent,
         extras: Vec<Extra>,
     ) -> RequestId {
-        self.next_request += 1;
-        let (id, intent) = (RequestId(self.next_request), Box::new(intent));
-        let input = ExtendedInput::Request {
-            id,
-            caller,
-            timeout_ms: 5_000,
-            request: ExtendedRequest::Write { intent, extras },
-        };
-        self.handle_extended(input);
-        id
+        self.request_of(caller, Request::write(Intent { extras, ..intent }))
     }
 
-    pub(crate) fn handle_extended(&mut self, input: ExtendedInput) {
-        let (mut outputs, mut plain) = (Vec::new(), Vec::new());
-        self.store.handle_extended(self.now, input, &mut outputs);
-        for output in outputs {
-            match output {
-                ExtendedOutput::Plain(output) => plain.push(output),
-                other => self.extended.as_mut().expect("a plain output").push(other),
-            }
-        }
-        self.execute(plain);
-    }
-
-    /// The outputs of the extended port since the last call. All inputs go to that port from now on.
-    pub(crate) fn take_extended(&mut self) -> Vec<ExtendedOutput> {
-        self.extended.replace(Vec::new()).unwrap_or_default()
+    /// The outputs that were held since the last call. The bench holds such outputs from now on.
+    pub(crate) fn take_held(&mut self) -> Vec<Output> {
+        self.held.replace(Vec::new()).unwrap_or_default()
     }
 
     fn execute(&mut self, outputs: impl IntoIterator<Item = Output>) {
+        let mut results = Vec::new();
         for output in outputs {
             match output {
-                Output::Persist { ticket, records } => {
+                Output::Persist {
+                    ticket, records, ..
+                } => {
                     assert!(self.out.is_none(), "one ticket is out at a time");
                     self.out = Some((ticket, records));
                 }
@@ -209,8 +185,27 @@ impl Bench {
                     self.image = Some((chunks, self.disk.len()));
                     self.outputs.push(Output::Warning("checkpoint".to_owned()));
                 }
+                Output::Work(_)
+                | Output::Strong(_)
+                | Output::Errand {
+                    request: Request::Writes(_),
+                    ..
+                } if let Some(held) = &mut self.held => held.push(output),
+                Output::Work(work) => results.extend(work.run().map(Input::Worked)),
+                Output::Errand {
+                    errand,
+                    request: Request::Writes(_),
+                    ..
+                } => {
+                    let result = Err(Refusal::new(RefusalKind::TooLarge, "no batches"));
+                    results.push(Input::ErrandDone { errand, result });
+                }
+                Output::Prolonged(_) => {}
                 other => self.outputs.push(other),
             }
+        }
+        for input in results {
+            self.handle(input);
         }
         if self.at_once && self.out.is_some() {
             self.sync();
@@ -233,6 +228,7 @@ impl Bench {
             caller,
             timeout_ms: 5_000,
             request,
+            principal: None,
         });
         id
     }
@@ -264,7 +260,7 @@ impl Bench {
 
     /// A write of the process itself.
     #[track_caller]
-    pub(crate) fn write(&mut self, edits: Vec<GuardedEdit>) -> Result<Written, Refusal> {
+    pub(crate) fn write(&mut self, edits: Vec<GuardedEdit>) -> Result<WriteOutcome, Refusal> {
         let request = Request::Write(Box::new(intent([0; 16], 0, edits)));
         self.ask(local(), request).map(written)
     }
@@ -279,7 +275,7 @@ impl Bench {
         &mut self,
         edits: Vec<GuardedEdit>,
         adds: &[(&str, Value)],
-    ) -> Result<Written, Refusal> {
+    ) -> Result<WriteOutcome, Refusal> {
         let adds = adds.iter().map(|(at, amount)| Extra::Add {
             path: path(at),
             amount: amount.clone(),
@@ -288,7 +284,11 @@ impl Bench {
         self.answer(id).expect("an answer at once").map(written)
     }
 
-    pub(crate) fn add(&mut self, at: &str, amount: impl Into<Value>) -> Result<Written, Refusal> {
+    pub(crate) fn add(
+        &mut self,
+        at: &str,
+        amount: impl Into<Value>,
+    ) -> Result<WriteOutcome, Refusal> {
         self.write_and_add(Vec::new(), &[(at, amount.into())])
     }
 
@@ -370,6 +370,7 @@ pub(crate) fn intent(session: [u8; 16], counter: u64, edits: Vec<GuardedEdit>) -
         stamp: Stamp::ZERO,
         cause: Vec::new(),
         emitted: Vec::new(),
+        extras: Vec::new(),
     }
 }
 
@@ -388,7 +389,7 @@ pub(crate) fn read(at: &str, depth: u16, view: View) -> Request {
 }
 
 #[track_caller]
-pub(crate) fn written(reply: Reply) -> Written {
+pub(crate) fn written(reply: Reply) -> WriteOutcome {
     match reply {
         Reply::Written(written) => written,
         other => panic!("{other:?}"),

@@ -213,7 +213,7 @@ fn an_import_leaves_out_the_rows_that_a_binding_covers() {
     let reply = bench.ask(local(), Request::Write(Box::new(loose)));
     let done = written(reply.unwrap());
     assert_eq!(done.skipped, 3);
-    let about: Vec<_> = done.first_skipped.iter().map(Refusal::message).collect();
+    let about: Vec<_> = done.refusals.iter().map(Refusal::message).collect();
     assert!(about[0].starts_with("p.bob ") && about[1].starts_with("p.eve "));
     let labels = bench.store.published().node(&path("p")).unwrap();
     let labels: Vec<_> = labels

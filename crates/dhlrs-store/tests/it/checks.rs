@@ -5,7 +5,7 @@ mod law;
 use dhlrs_bag::formats::ReadLimits;
 use dhlrs_bag::{Bag, Branch, Edit, GuardedEdit, SubscriberId, Value};
 use dhlrs_store::Check;
-use dhlrs_wire::{Extra, Intent, RESTORED_WITHOUT_REACTIONS, Refusal, Request, Ttl, Written};
+use dhlrs_wire::{Extra, Intent, RESTORED_WITHOUT_REACTIONS, Refusal, Request, Ttl, WriteOutcome};
 
 use crate::bench::{Bench, intent, local, path, set, written};
 use crate::mesh::Mesh;
@@ -55,7 +55,7 @@ fn send(
     bench: &mut Bench,
     edits: Vec<GuardedEdit>,
     change: impl FnOnce(&mut Intent),
-) -> Result<Written, Refusal> {
+) -> Result<WriteOutcome, Refusal> {
     let mut intent = intent([0; 16], 0, edits);
     change(&mut intent);
     bench

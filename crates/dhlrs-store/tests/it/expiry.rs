@@ -3,9 +3,7 @@
 mod members;
 
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
-use dhlrs_store::{
-    ExtendedInput, ExtendedOutput, Input, Output, RequestId, Store, StrongInput, StrongOutput, port,
-};
+use dhlrs_store::{Input, Output, RequestId, Store, StrongInput, StrongOutput, Turn};
 use dhlrs_wire::{AnyReply, AnyRequest, Extra, Refusal, RefusalKind, Reply, Request, Ttl};
 
 use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
@@ -152,12 +150,12 @@ fn a_wrong_deadline_refuses_the_whole_write() {
 }
 
 fn tell(bench: &mut Bench, input: StrongInput) {
-    bench.handle_extended(ExtendedInput::Strong(input));
+    bench.handle(Input::Strong(input));
 }
 
 fn commit(bench: &mut Bench) {
-    for output in bench.take_extended() {
-        if let ExtendedOutput::Strong(StrongOutput::Propose { lead, records, .. }) = output {
+    for output in bench.take_held() {
+        if let Output::Strong(StrongOutput::Propose { lead, records, .. }) = output {
             tell(bench, StrongInput::Committed { lead, records });
         }
     }
@@ -166,7 +164,7 @@ fn commit(bench: &mut Bench) {
 #[test]
 fn a_leader_takes_back_the_deadlines_that_no_majority_has() {
     let mut bench = Bench::in_memory();
-    (bench.store, bench.extended) = (
+    (bench.store, bench.held) = (
         Store::strong(config(true), resolvers()).unwrap(),
         Some(Vec::new()),
     );
@@ -190,7 +188,7 @@ fn a_leader_takes_back_the_deadlines_that_no_majority_has() {
         vec![ttl("b", 30_000)],
     );
     assert_eq!(after(&mut bench, 20_000), "ab");
-    bench.take_extended();
+    bench.take_held();
     tell(&mut bench, StrongInput::Leads { lead: 2 });
     bench.pass_ms(60_000);
     commit(&mut bench);
@@ -228,7 +226,7 @@ fn a_branch_lists_the_same_deadlines_whether_it_is_small_or_large() {
             ("pier", &["pier.a.boat"][..]),
             ("", &["pier.a.boat", "yard"]),
         ] {
-            let input = port::Input::Request {
+            let input = Input::Request {
                 id: RequestId(u64::MAX),
                 caller: local(),
                 principal: None,
@@ -239,11 +237,9 @@ fn a_branch_lists_the_same_deadlines_whether_it_is_small_or_large() {
                 },
             };
             let mut outputs = Vec::new();
-            bench
-                .store
-                .step(bench.now, input, port::Turn::Ends, &mut outputs);
+            bench.store.step(bench.now, input, Turn::Ends, &mut outputs);
             let listed = outputs.iter().find_map(|output| match output {
-                port::Output::Answer {
+                Output::Answer {
                     result: Ok(AnyReply::ExpiringPaths(lines)),
                     ..
                 } => Some(lines),

@@ -1,7 +1,7 @@
 //! Messages of a forward that wait together share a request.
 
-use dhlrs_store::{ErrandId, ExtendedInput, ExtendedOutput, Input};
-use dhlrs_wire::{ExtendedReply, ExtendedRequest, Refusal, RefusalKind, Written};
+use dhlrs_store::{ErrandId, Input, Output};
+use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, WriteOutcome};
 
 use crate::bench::{Bench, resolvers};
 use crate::forwards::{answer_session, done, forwarding, sent};
@@ -9,7 +9,7 @@ use crate::forwards::{answer_session, done, forwarding, sent};
 /// A forward whose session has just opened, with a message for each value.
 fn waiting(values: &[&str]) -> Bench {
     let mut bench = Bench::of(forwarding(), resolvers());
-    bench.take_extended();
+    bench.take_held();
     for (number, value) in values.iter().enumerate() {
         bench.set(&format!("orders.o{number}"), *value);
     }
@@ -20,9 +20,9 @@ fn waiting(values: &[&str]) -> Bench {
 /// The shared requests since the last look, with their counters.
 fn shared(bench: &mut Bench) -> Vec<(ErrandId, Vec<u64>)> {
     let request = |output| match output {
-        ExtendedOutput::Errand {
+        Output::Errand {
             errand,
-            request: ExtendedRequest::Writes(intents),
+            request: Request::Writes(intents),
             ..
         } => (
             errand,
@@ -30,7 +30,7 @@ fn shared(bench: &mut Bench) -> Vec<(ErrandId, Vec<u64>)> {
         ),
         other => panic!("{other:?}"),
     };
-    bench.take_extended().into_iter().map(request).collect()
+    bench.take_held().into_iter().map(request).collect()
 }
 
 fn alone(bench: &mut Bench) -> Vec<u64> {
@@ -51,19 +51,15 @@ fn each_message_has_its_own_outcome() {
     let mut bench = waiting(&["a", "b", "c"]);
     let (errand, counters) = shared(&mut bench).remove(0);
     assert_eq!(counters, [1, 2, 3]);
-    let written = Written {
-        revision: bench.revision(),
-        skipped: 0,
-        first_skipped: Vec::new(),
-    };
+    let written = WriteOutcome::at(bench.revision());
     let refused = |kind| Err(Refusal::new(kind, "no"));
     let outcomes = vec![
         Ok(written),
         refused(RefusalKind::Invalid),
         refused(RefusalKind::Overloaded),
     ];
-    let reply = ExtendedReply::Written(outcomes);
-    bench.handle_extended(ExtendedInput::ErrandReply { errand, reply });
+    let result = Ok(Reply::Outcomes(outcomes));
+    bench.handle(Input::ErrandDone { errand, result });
     assert_eq!(bench.store.status().forwards[0].refused, 1);
     bench.pass_ms(100);
     assert_eq!(alone(&mut bench), [3]);

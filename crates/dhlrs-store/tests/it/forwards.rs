@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Edit, MsgId, SubscriberId};
 use dhlrs_store::{Config, ErrandId, Forward, Input, Output};
-use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request, Written};
+use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request, WriteOutcome};
 
 use crate::bench::{Bench, config, intent, local, path, resolvers, set};
 
@@ -49,11 +49,7 @@ pub(crate) fn sent(bench: &mut Bench) -> Vec<(ErrandId, Intent)> {
 }
 
 pub(crate) fn done(bench: &mut Bench, errand: ErrandId) {
-    let written = Written {
-        revision: bench.revision(),
-        skipped: 0,
-        first_skipped: Vec::new(),
-    };
+    let written = WriteOutcome::at(bench.revision());
     bench.handle(Input::ErrandDone {
         errand,
         result: Ok(Reply::Written(written)),

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use dhlrs_bag::{Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_store::port::{Input, Output, Turn};
 use dhlrs_store::{
     ErrandId, Forward, ForwardMode, OutletOptions, Publication, Recorded, Recovered, RequestId,
     Spool, Store, TopicCursor, TopicOptions, Work,
 };
+use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::{
     AnyAnswer, AnyReply, AnyRequest, BacklogAction, BacklogReport, Refusal, RefusalKind,
 };

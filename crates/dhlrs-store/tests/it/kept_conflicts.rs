@@ -1,6 +1,6 @@
 //! Open conflicts outlast compaction, and end as they would without it.
 
-use dhlrs_bag::{Branch, Edit, Label, Row, marks};
+use dhlrs_bag::{Branch, Edit, Label, Row};
 use dhlrs_wire::{
     ControlRequest, Extra, Read, ReadRow, ReadTree, Refusal, Request, Selection, View, views,
 };
@@ -14,7 +14,7 @@ pub(crate) fn rows(node: &mut Bench, tree: ReadTree) -> Result<Vec<ReadRow>, Ref
         selection: Selection::Path(path("")),
         depth: 1,
         view: View::Stored,
-        arguments: marks::attribute(views::REMOVED_ARGUMENT, true),
+        arguments: Default::default(),
         tree,
     };
     let reply = node.ask(local(), Request::Read(Box::new(read)))?;

@@ -2,10 +2,7 @@
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_rules::Outcome;
-use dhlrs_store::{
-    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Role, Ruling, Source,
-    Store,
-};
+use dhlrs_store::{Config, ErrandId, Input, Output, Reacting, Role, Ruling, Store, Turn};
 use dhlrs_wire::{Extra, RESTORED_WITHOUT_REACTIONS};
 
 use crate::bench::{Bench, intent, local, resolvers};
@@ -51,17 +48,16 @@ impl Member {
 
     fn handle(&mut self, strong: &Bench, input: Input) {
         let mut outputs = Vec::new();
-        self.rules
-            .handle_extended(strong.now, ExtendedInput::Plain(input), &mut outputs);
+        self.rules.step(strong.now, input, Turn::Ends, &mut outputs);
         for output in outputs {
             match output {
-                ExtendedOutput::Records {
+                Output::Records {
                     errand,
                     edits,
                     fence,
                     ..
                 } => self.writes.push((errand, edits, fence)),
-                ExtendedOutput::Plain(Output::React(reacting)) => {
+                Output::React(reacting) => {
                     if let Reacting::Call { errand, key, .. } = *reacting {
                         self.calls.push((errand, key));
                     }
@@ -72,15 +68,10 @@ impl Member {
     }
 
     fn see(&mut self, strong: &Bench) {
-        let source = strong.store.source().unwrap();
-        self.handle(
-            strong,
-            Input::Source(Source {
-                is_replicated: true,
-                revised: Vec::new(),
-                ..source
-            }),
-        );
+        let mut source = strong.store.source().unwrap();
+        source.is_replicated = true;
+        source.revised.clear();
+        self.handle(strong, Input::Source(Box::new(source)));
     }
 
     /// Lets its writes reach the strong store, and those that follow from the answers.
@@ -243,7 +234,10 @@ fn no_later_leader_reacts_to_a_restore_whose_records_were_not_committed() {
     };
     strong.write_with(local(), restore, Vec::new());
     strong.set("open.o2.n", 2);
-    second.handle(&strong, Input::Source(strong.store.source().unwrap()));
+    second.handle(
+        &strong,
+        Input::Source(Box::new(strong.store.source().unwrap())),
+    );
     // A follower takes the answers of the leader, and starts its rules anew.
     strong.pass_ms(2_000);
     second.handle(&strong, Input::Tick);
@@ -268,7 +262,10 @@ fn the_next_leader_continues_the_own_facts_and_reports_missed_revisions() {
         strong.store.show_to_rules();
         strong.store.await_readers(true);
         let follow = |member: &mut Member, strong: &mut Bench| {
-            member.handle(strong, Input::Source(strong.store.source().unwrap()));
+            member.handle(
+                strong,
+                Input::Source(Box::new(strong.store.source().unwrap())),
+            );
             member.commit(strong);
         };
         let mut first = Member::with_rules(1, &strong, PEAK);

@@ -1,6 +1,6 @@
 //! The queues of locks.
 
-use dhlrs_store::{Input, RequestId, port};
+use dhlrs_store::{Input, Output, RequestId, Turn};
 use dhlrs_wire::{AnyReply, AnyRequest, Extra, LockRequest, RefusalKind};
 
 use crate::bench::{Bench, intent, local, path, set};
@@ -24,7 +24,7 @@ fn id(number: u64) -> RequestId {
 
 /// The token or the refusal. `None`: the store holds the request back.
 fn send(bench: &mut Bench, number: u64, request: LockRequest) -> Answer {
-    let input = port::Input::Request {
+    let input = Input::Request {
         id: id(number),
         caller: local(),
         principal: None,
@@ -32,9 +32,9 @@ fn send(bench: &mut Bench, number: u64, request: LockRequest) -> Answer {
         request: AnyRequest::Lock(Box::new(request)),
     };
     let mut outputs = Vec::new();
-    (bench.store).step(bench.now, input, port::Turn::Ends, &mut outputs);
+    (bench.store).step(bench.now, input, Turn::Ends, &mut outputs);
     outputs.into_iter().find_map(|output| match output {
-        port::Output::Answer { result, .. } => Some(match result {
+        Output::Answer { result, .. } => Some(match result {
             Ok(AnyReply::Written(written)) => Ok(written.revision.number),
             other => Err(other.unwrap_err().kind()),
         }),

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Attributes, Name};
 use dhlrs_clock::Stamp;
-use dhlrs_store::{ExtendedInput, ExtendedOutput, Input, Work};
+use dhlrs_store::{Input, Output, Work};
 use dhlrs_wire::{
     HistoryCursor, HistoryRequest, Read, ReadTree, RefusalKind, Reply, Request, Selection, View,
     views,
@@ -27,10 +27,10 @@ fn large() -> Bench {
 
 fn works(bench: &mut Bench) -> Vec<Work> {
     let work = |output| match output {
-        ExtendedOutput::Work(work) => work,
+        Output::Work(work) => work,
         other => panic!("{other:?}"),
     };
-    bench.take_extended().into_iter().map(work).collect()
+    bench.take_held().into_iter().map(work).collect()
 }
 
 /// Runs the work that waits, and returns how many reads that were.
@@ -38,7 +38,7 @@ fn finish(bench: &mut Bench) -> usize {
     let works = works(bench);
     let count = works.len();
     for work in works {
-        bench.handle_extended(ExtendedInput::Worked(work.run().unwrap()));
+        bench.handle(Input::Worked(work.run().unwrap()));
     }
     count
 }
@@ -73,7 +73,7 @@ fn a_long_read_shows_the_state_at_its_beginning_while_writes_go_on() {
     let past = read("wells.w7", ReadTree::Past(Stamp::from_bits(u64::MAX)));
     let requests = [history("wells.w7", None), conflicts("wells"), past];
     let expected = requests.clone().map(|one| bench.ask(local(), one).unwrap());
-    bench.take_extended();
+    bench.take_held();
     assert_eq!(
         bench.ask(local(), conflicts("wells.w7")).unwrap(),
         expected[1]
@@ -89,7 +89,7 @@ fn a_long_read_shows_the_state_at_its_beginning_while_writes_go_on() {
 fn the_hash_is_computed_once_and_then_follows_the_writes_that_it_has_missed() {
     for is_forced_meanwhile in [false, true] {
         let (mut bench, mut twin) = (large(), large());
-        bench.take_extended();
+        bench.take_held();
         let ids = [(); 2].map(|()| bench.request_of(local(), Request::Feeds { after: None }));
         let before = twin.store.state_hash();
         for replica in [&mut bench, &mut twin] {
@@ -109,7 +109,7 @@ fn the_hash_is_computed_once_and_then_follows_the_writes_that_it_has_missed() {
 #[test]
 fn reads_of_one_kind_take_turns_however_long_they_wait_and_a_cancelled_one_does_not_run() {
     let mut bench = large();
-    bench.take_extended();
+    bench.take_held();
     let ids = [(); 4].map(|()| bench.request_of(local(), history("wells", None)));
     bench.handle(Input::Cancel(ids[1]));
     assert_eq!(finish(&mut bench), 1);
@@ -122,7 +122,7 @@ fn reads_of_one_kind_take_turns_however_long_they_wait_and_a_cancelled_one_does_
 #[test]
 fn a_read_shows_no_write_that_the_disk_has_lost() {
     let mut bench = large();
-    bench.take_extended();
+    bench.take_held();
     bench.at_once = false;
     bench.set_later("wells.w7", "lost");
     let id = bench.request_of(local(), history("wells.w7", None));

@@ -1,7 +1,7 @@
 //! The root computes a Mark beside its store, which goes on meanwhile.
 
 use dhlrs_feed::Capability;
-use dhlrs_store::{ExtendedInput, ExtendedOutput, Work};
+use dhlrs_store::{Input, Output, Work};
 
 use crate::mesh::Mesh;
 
@@ -11,7 +11,7 @@ fn trying() -> (Mesh, Work) {
     for number in 0..50 {
         mesh.nodes[0].set(&format!("orders.o{}", number % 20), number);
     }
-    mesh.nodes[0].take_extended();
+    mesh.nodes[0].take_held();
     let work = next_trial(&mut mesh).expect("a trial");
     (mesh, work)
 }
@@ -22,10 +22,10 @@ fn next_trial(mesh: &mut Mesh) -> Option<Work> {
 }
 
 fn take_work(mesh: &mut Mesh) -> Option<Work> {
-    let mut outputs = mesh.nodes[0].take_extended();
+    let mut outputs = mesh.nodes[0].take_held();
     assert!(outputs.len() <= 1, "one at a time");
     match outputs.pop()? {
-        ExtendedOutput::Work(work) => Some(work),
+        Output::Work(work) => Some(work),
         other => panic!("{other:?}"),
     }
 }
@@ -33,7 +33,7 @@ fn take_work(mesh: &mut Mesh) -> Option<Work> {
 /// Ends a trial, and returns whether the root has written a control record for it.
 fn finish(mesh: &mut Mesh, trial: Work) -> bool {
     let before = mesh.control(0).head;
-    mesh.nodes[0].handle_extended(ExtendedInput::Worked(trial.run().unwrap()));
+    mesh.nodes[0].handle(Input::Worked(trial.run().unwrap()));
     assert!(
         take_work(mesh).unwrap().run().is_none(),
         "only memory is left to free"

@@ -89,7 +89,7 @@ fn a_batch_skips_and_reports_refused_edits() {
     batch.atomic = false;
     let done = written(bench.ask(local(), Request::Write(Box::new(batch))).unwrap());
     assert_eq!(done.skipped, 1);
-    assert_eq!(done.first_skipped[0].kind(), RefusalKind::ThroughScalar);
+    assert_eq!(done.refusals[0].kind(), RefusalKind::ThroughScalar);
     assert_eq!(
         (bench.shown("b").is_some(), bench.shown("c").is_some()),
         (true, true)
@@ -113,7 +113,7 @@ fn a_merge_of_a_batch_leaves_out_the_rows_that_are_refused() {
     let mut batch = intent([0; 16], 0, vec![edit.into()]);
     batch.atomic = false;
     let done = written(bench.ask(local(), Request::Write(Box::new(batch))).unwrap());
-    assert_eq!((done.skipped, done.first_skipped.len()), (2, 1));
+    assert_eq!((done.skipped, done.refusals.len()), (2, 1));
     assert_eq!(bench.shown("in.b").as_deref(), Some("2"));
 }
 
@@ -130,10 +130,10 @@ fn a_batch_tells_the_bags_that_gave_way_beside_its_refusals() {
         ..batch.clone()
     };
     let done = written(bench.ask(local(), Request::Write(Box::new(batch))).unwrap());
-    let replaced: Vec<&str> = done.replaced().collect();
+    let replaced: Vec<String> = done.replaced.iter().map(ToString::to_string).collect();
     let told = "bag was a bag: the value replaced 1 node in it";
     assert_eq!(replaced, [told]);
-    let refusals: Vec<_> = done.refusals().map(Refusal::kind).collect();
+    let refusals: Vec<_> = done.refusals.iter().map(Refusal::kind).collect();
     assert_eq!(
         (done.skipped, refusals),
         (1, vec![RefusalKind::ThroughScalar])
@@ -146,7 +146,7 @@ fn a_batch_tells_the_bags_that_gave_way_beside_its_refusals() {
             .ask(local(), Request::Write(Box::new(forwarded)))
             .unwrap(),
     );
-    assert_eq!(done.first_skipped, []);
+    assert_eq!((done.refusals, done.replaced), (vec![], vec![]));
 }
 
 #[test]

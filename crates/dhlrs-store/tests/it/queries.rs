@@ -5,7 +5,7 @@ mod law;
 mod oracle;
 
 use asker::{Asker, index, search};
-use dhlrs_store::port::Input;
+use dhlrs_store::Input;
 use dhlrs_store::{IndexedField, RequestId};
 use dhlrs_wire::{AnyRequest, RefusalKind, Search};
 

@@ -8,8 +8,8 @@ use dhlrs_clock::{Stamp, Time};
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_storage::{DataDir, LogPosition, OsVfs, Recovered as Piece, StorageError};
-use dhlrs_store::port::{Input, Output, Turn};
 use dhlrs_store::{Authority, Caller, Config, Keys, Recovered, Replication, RequestId, Store};
+use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::{
     AnyReply, AnyRequest, Extra, Incarnation, Intent, KeySeries, Once, Receipt, Refusal,
     RefusalCause, RefusalKind, ReplacedBag, Revision, WriteOutcome,
@@ -123,6 +123,7 @@ impl Opened {
             stamp: Stamp::ZERO,
             cause: Vec::new(),
             emitted: Vec::new(),
+            extras,
         });
         self.next_request += 1;
         let answer = self.step(Input::Request {
@@ -130,7 +131,7 @@ impl Opened {
             caller,
             principal: None,
             timeout_ms: 5_000,
-            request: AnyRequest::Write { intent, extras },
+            request: AnyRequest::Write(intent),
         });
         assert!(self.store.published().get("applied").is_none());
         answer.expect("an answer at once")

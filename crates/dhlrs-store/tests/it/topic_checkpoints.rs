@@ -24,13 +24,19 @@ fn a_checkpoint_is_taken_piece_by_piece() {
     let records = records(4_000);
     assert!(records.len() > 2, "{} records", records.len());
     let mut read = TopicCheckpoint::begin(&records[0]).unwrap();
-    assert!(!read.take(&records[2]), "the second piece before the first");
+    assert!(
+        !read.take(&records[2]).unwrap(),
+        "the second piece before the first"
+    );
     for piece in &records[1..] {
         assert_eq!(read.base(), None);
-        assert!(read.take(piece));
+        assert!(read.take(piece).unwrap());
     }
     assert!(read.base().is_some());
-    assert!(!read.take(&records[1]), "a piece after the last one");
+    assert!(
+        !read.take(&records[1]).unwrap(),
+        "a piece after the last one"
+    );
 }
 
 #[test]
@@ -40,22 +46,22 @@ fn a_tampered_checkpoint_is_refused() {
         let mut changed = records[0].clone();
         changed[at] ^= 0x20;
         // The signer of the compaction point is checked against the store's root key, and the size with each piece.
-        if let Some(begun) = TopicCheckpoint::begin(&changed) {
+        if let Ok(begun) = TopicCheckpoint::begin(&changed) {
             let original = TopicCheckpoint::begin(&records[0]).unwrap();
             let told = |read: &TopicCheckpoint| (read.mark().clone(), read.outline().clone());
             assert!(told(&begun) != told(&original), "byte {at}");
         }
-        assert!(TopicCheckpoint::begin(&records[0][..at]).is_none());
+        assert!(TopicCheckpoint::begin(&records[0][..at]).is_err());
     }
     let mut original = TopicCheckpoint::begin(&records[0]).unwrap();
-    assert!(original.take(&records[1]));
+    assert!(original.take(&records[1]).unwrap());
     let mut changed = records[1].clone();
     let mut harmless = 0;
     for at in 0..changed.len() {
         changed[at] ^= 0x20;
         let mut read = TopicCheckpoint::begin(&records[0]).unwrap();
         // Some bits of DEFLATE say nothing.
-        if read.take(&changed) {
+        if read.take(&changed) == Ok(true) {
             assert_eq!(read.base(), original.base(), "byte {at}");
             harmless += 1;
         }

@@ -87,19 +87,13 @@ impl Pair {
 
     fn apply(&mut self, intent: Intent) -> Reply {
         if intent.msg_id.counter < self.due {
-            let revision = self.target.revision();
-            let (skipped, first_skipped) = (0, Vec::new());
-            return Reply::Written(dhlrs_wire::Written {
-                revision,
-                skipped,
-                first_skipped,
-            });
+            return Reply::Written(dhlrs_wire::WriteOutcome::at(self.target.revision()));
         }
         assert_eq!(intent.msg_id.counter, self.due);
         self.due += 1;
         let request = Request::Write(Box::new(intent));
         let written = self.target.ask(local(), request).map(written).unwrap();
-        assert_eq!(written.skipped, 0, "{:?}", written.first_skipped);
+        assert_eq!(written.skipped, 0, "{:?}", written.refusals);
         Reply::Written(written)
     }
 

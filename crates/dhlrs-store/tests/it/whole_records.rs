@@ -2,7 +2,7 @@
 
 mod law;
 
-use dhlrs_bag::{Edit, GuardedEdit, Name, marks};
+use dhlrs_bag::{Edit, GuardedEdit, Name};
 use dhlrs_reducer::RemovedRecord;
 use dhlrs_wire::{ControlRequest, Extra, Read, ReadRow, ReadTree, Request, Selection, View, views};
 use serde::{Deserialize, Serialize};
@@ -33,10 +33,7 @@ fn conflict_rows(node: &mut Bench) -> Vec<ReadRow> {
         selection: Selection::Path(path("")),
         depth: 1,
         view: View::Stored,
-        arguments: [views::REMOVED_ARGUMENT, views::RECORDS_ARGUMENT]
-            .into_iter()
-            .flat_map(|name| marks::attribute(name, true))
-            .collect(),
+        arguments: Default::default(),
         tree: ReadTree::Reduced(Name::new(views::CONFLICTS).unwrap()),
     };
     page(node.ask(local(), Request::Read(Box::new(read))).unwrap())

@@ -78,7 +78,7 @@ impl Permit {
             }
             PermitPlace::parse_strictly(word)?;
         }
-        Self::parse_leniently(words)
+        Self::from_words(words)
     }
 
     /// The error for a line such as `write sales read prices`. Accepting that line would grant write access to
@@ -91,10 +91,8 @@ impl Permit {
         RIGHTS.contains(&word)
     }
 
-    /// Like [`parse`](Self::parse), but accepts likely typos as scopes, as earlier releases do for access tokens.
-    pub fn parse_leniently<'a>(
-        mut words: impl Iterator<Item = &'a str>,
-    ) -> Result<Self, &'static str> {
+    /// Reads the words of a permit that a program has printed. They may name any store, even one that looks like a typo.
+    fn from_words<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self, &'static str> {
         let right = match words.next() {
             Some("read") => Right::Read,
             Some("write") => Right::Write,
@@ -221,7 +219,7 @@ impl FromStr for Permit {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::parse_leniently(text.split_whitespace())
+        Self::from_words(text.split_whitespace())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The kinds of notes, with their names and remedies.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// An interface whose calls and options have other names than those of Rust.
 #[doc(hidden)]
@@ -14,7 +14,7 @@ pub enum Interface {
 macro_rules! kinds {
     ($($(#[$docs:meta])* $kind:ident $name:literal $remedy:literal,)*) => {
         /// The kind of a [`Note`](super::Note).
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[non_exhaustive]
         pub enum NoteKind {
             $($(#[$docs])* $kind,)*
@@ -24,7 +24,7 @@ macro_rules! kinds {
             #[doc(hidden)]
             pub const ALL: &[Self] = &[$(Self::$kind),*];
 
-            /// The kind's name in JSON and on the wire, such as `dotted_label`. It never changes.
+            /// The kind's name in JSON, such as `dotted_label`. It never changes.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -104,8 +104,6 @@ kinds! {
     UnsortedFirst "unsorted_first" "add `FIELD != null` to the filter",
     /// Other shards have further keys of the queried map.
     OtherShards "other_shards" "to read all shards, use the cluster's map API",
-    /// A note from a node of another version.
-    Other "other" "check the request",
 }
 
 impl NoteKind {
@@ -170,19 +168,5 @@ impl NoteKind {
             Interface::CommandLine => command_line,
             Interface::Json => json,
         })
-    }
-}
-
-impl Serialize for NoteKind {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
-
-impl<'de> Deserialize<'de> for NoteKind {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        let known = Self::ALL.iter().find(|kind| kind.name() == name);
-        Ok(known.copied().unwrap_or(Self::Other))
     }
 }

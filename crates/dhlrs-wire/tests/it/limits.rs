@@ -10,7 +10,7 @@ use dhlrs_wire::{
     FEEDS_ROWS_MAX, FIRST_SKIPPED_MAX, FeedStanding, GOSSIP_BYTES_MAX, HISTORY_ROWS_MAX, HOPS_MAX,
     HistoryPage, HistoryRequest, Intent, MESSAGE_BYTES_MAX, Message, OtherEvent, OtherEventError,
     Page, REASON_BYTES_MAX, REFUSAL_BYTES_MAX, ROUTES_MAX, ReadRow, Refusal, RefusalKind, Reply,
-    Request, Route, WireErrorKind, Written,
+    Request, Route, WireErrorKind,
 };
 
 use crate::replicas::{event_row, feed_row, feeds_status};
@@ -78,7 +78,7 @@ fn pieces_of_blobs_and_the_largest_outline() {
 #[test]
 fn hops_and_routes() {
     ends_at(HOPS_MAX.into(), WireErrorKind::OverLimit, |hops| {
-        let mut message = request(Request::Status);
+        let mut message = request(Request::Checkpoint);
         if let Message::Request(request) = &mut message {
             request.hops = hops.try_into().unwrap();
         }
@@ -99,10 +99,10 @@ fn refusals_and_the_skipped_edits_of_a_batch_are_bounded() {
         let refusal = Refusal::new(RefusalKind::Exists, "a is there already");
         Message::Reply {
             id: 1,
-            result: Ok(Box::new(Reply::Written(Written {
-                revision: revision(1),
-                skipped: 9,
-                first_skipped: vec![refusal; count],
+            result: Ok(Box::new(Reply::Written({
+                let mut outcome = crate::samples::outcome();
+                outcome.refusals = vec![refusal; count];
+                outcome
             }))),
         }
     });
@@ -148,6 +148,7 @@ fn a_page_of_the_smallest_rows_is_within_the_decoders_memory() {
             revision: revision(1),
             rows: vec![row; dhlrs_wire::PAGE_BYTES_MAX / 8],
             next: None,
+            notes: Vec::new(),
         })))),
     };
     let bytes = message.encode().unwrap();

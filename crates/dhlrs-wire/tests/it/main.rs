@@ -2,15 +2,14 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-mod any;
-mod details;
-mod extended;
+mod facts;
 mod hostile;
 mod limits;
-mod opaque;
+mod problems;
 mod refusals;
 mod replicas;
-mod reports;
+
 mod revisions;
 mod round_trips;
 mod samples;
+mod undecodable;

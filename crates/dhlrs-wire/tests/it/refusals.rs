@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_wire::{Message, Refusal, RefusalCause, RefusalKind, refused_edit};
+use dhlrs_wire::{Message, Refusal, RefusalCause, RefusalKind};
 
 use crate::samples::{refusal_kinds, refused};
 
@@ -28,8 +28,12 @@ fn every_kind_has_a_sample() {
     let mut bytes = refused(Refusal::new(RefusalKind::NoRoute, ""))
         .encode()
         .unwrap();
-    let at = bytes.len() - 3;
-    assert_eq!(bytes[at..], [0, 0, 0], "kind, length of the message, flag");
+    let at = bytes.len() - 5;
+    assert_eq!(
+        bytes[at..],
+        [0; 5],
+        "kind, length of the message, flag, cause, edit"
+    );
     bytes[at] = refusal_kinds().len().try_into().unwrap();
     let error = Message::decode(&bytes).unwrap_err();
     assert!(error.to_string().contains("variant"), "{error}");
@@ -46,7 +50,7 @@ fn a_refusal_shows_its_message_and_keeps_whether_the_outcome_is_known() {
 }
 
 #[test]
-fn the_words_that_released_programs_read_stay() {
+fn the_cause_and_the_edit_reach_another_process() {
     for (refusal, words, cause) in [
         (
             Refusal::no_node("a.b"),
@@ -64,7 +68,7 @@ fn the_words_that_released_programs_read_stay() {
             RefusalCause::NoRoot,
         ),
         (
-            Refusal::cannot_decode("a/b", "it"),
+            Refusal::cannot_decode("a/b", "it", "too deep"),
             "a/b cannot decode it",
             RefusalCause::CannotDecode,
         ),
@@ -80,22 +84,54 @@ fn the_words_that_released_programs_read_stay() {
     }
     let second = Refusal::new(RefusalKind::Exists, "a: taken").of_edit(1);
     assert_eq!(second.message(), "edit 1: a: taken");
-    assert_eq!(refused_edit(second.message()), Some((1, "a: taken")));
+
     assert_eq!(received(&second).edit(), Some(1));
     assert_eq!(received(&second).without_edit().message(), "a: taken");
 }
 
 #[test]
-fn a_label_that_resembles_such_words_is_no_cause() {
-    assert_eq!(refused_edit("edit mode: there is nothing"), None);
-    assert_eq!(
-        received(&Refusal::new(
-            RefusalKind::Invalid,
-            "policy.number is a bag"
-        ))
-        .specific_cause(),
-        None
-    );
+fn words_that_resemble_a_cause_or_an_edit_are_neither() {
+    let refusal = received(&Refusal::new(
+        RefusalKind::Invalid,
+        "edit 3: a fails the check `b`",
+    ));
+    assert_eq!((refusal.specific_cause(), refusal.edit()), (None, None));
+    assert_eq!(refusal.without_edit(), refusal);
+}
+
+/// Request sessions store these numbers.
+#[test]
+fn kinds_and_causes_keep_their_numbers() {
+    use RefusalCause::*;
+    let first_byte = |bytes: Result<Vec<u8>, _>| usize::from(bytes.map(|bytes| bytes[0]).unwrap());
+    for (number, kind) in refusal_kinds().iter().enumerate() {
+        assert_eq!(
+            first_byte(dhlrs_codec::encode(kind, 64)),
+            number,
+            "{kind:?}"
+        );
+    }
+    let causes = [
+        NoNode,
+        NoReducer,
+        NoRoot,
+        NotReplicated,
+        AwaitsAdoption,
+        CannotDecode,
+        BagWithNodes,
+        ReadOnlyCopy,
+        AddToFloat,
+        AddToText,
+        AddUnderPolicy,
+        FailedCheck,
+    ];
+    for (number, cause) in causes.iter().enumerate() {
+        assert_eq!(
+            first_byte(dhlrs_codec::encode(cause, 64)),
+            number,
+            "{cause:?}"
+        );
+    }
 }
 
 fn received(refusal: &Refusal) -> Refusal {

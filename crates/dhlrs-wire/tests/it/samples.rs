@@ -10,11 +10,13 @@ use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    BlobReply, BlobRequest, Delivery, Draft, DraftCause, Drafts, DraftsApplied, DraftsRequest,
-    EventAction, ForwardStatus, HistoryPage, HistoryRequest, Incarnation, Intent, Kinds, Message,
-    OtherEvent, Page, PageCursor, PeerStatus, Read, ReadRow, ReadTree, Refusal, RefusalKind, Reply,
-    Request, RequestMessage, Revision, RevisionFrom, Route, RouteStatus, Selection, Status,
-    StoreStatus, View, Watch, WatchedChange, WatchedChanges, Written,
+    BlobReply, BlobRequest, ChangesPage, Delivery, Draft, DraftCause, Drafts, DraftsApplied,
+    DraftsRequest, EventAction, Extra, ForwardStatus, HistoryPage, HistoryRequest, Incarnation,
+    Intent, Kinds, LineReport, Message, MessageCounts, Note, NoteKind, OtherEvent, Page,
+    PageCursor, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Read, ReadRow, ReadTree,
+    Refusal, RefusalKind, ReplacedBag, Reply, Request, RequestMessage, Revision, RevisionFrom,
+    Route, RouteStatus, Selection, SliceMessage, Status, StoreStatus, TopicStatus, View, Watch,
+    WatchedChange, WatchedChanges, WriteOutcome,
 };
 
 use crate::replicas::{
@@ -158,6 +160,7 @@ pub(crate) fn intent(edits: Vec<GuardedEdit>) -> Intent {
         stamp: Stamp::new(1_700_000_000_000, 5).unwrap(),
         cause: vec![SubscriberId([1; 16]), SubscriberId([2; 16])],
         emitted: Vec::new(),
+        extras: Vec::new(),
     }
 }
 
@@ -207,8 +210,23 @@ fn requests() -> Vec<Request> {
         watch(orders(), None, Some(NodeId::from_bytes([3; 16]))),
         watch(names(), Some(RevisionFrom::from(revision(4))), None),
         watch(names(), Some(RevisionFrom::from(4)), None),
-        Request::Status,
-        Request::Topics,
+        Request::Status { is_detailed: true },
+        Request::Writes(vec![intent(Vec::new())]),
+        Request::write(Intent {
+            extras: vec![
+                Extra::Confirm,
+                Extra::Unchanged {
+                    path: path("a.b"),
+                    revision: 300.into(),
+                },
+            ],
+            ..intent(Vec::new())
+        }),
+        Request::PruneBlobs { dry_run: true },
+        Request::Changes {
+            path: path("a.b"),
+            since: Some(revision(3)),
+        },
         Request::Feeds { after: None },
         Request::Feeds {
             after: Some(feed()),
@@ -306,12 +324,16 @@ pub(crate) fn refusal_kinds() -> Vec<RefusalKind> {
     ]
 }
 
-pub(crate) fn status() -> Status {
+fn status() -> Status {
+    let mut problems = Problems::default();
+    problems.extend([Problem::new(ProblemKind::NoLeader, "0 of 3")]);
     let key = PublicKey::from_bytes([4; 32]);
     Status {
         node: "base/main".parse().unwrap(),
         key,
         version: "0.1.0".to_owned(),
+        protocol: 8,
+        commit: None,
         listen: vec!["ws://127.0.0.1:7001".to_owned()],
         transports: vec!["ws".to_owned(), "wss".to_owned()],
         stores: vec![StoreStatus {
@@ -330,13 +352,27 @@ pub(crate) fn status() -> Status {
                 revision: 69,
                 refused: 1,
                 state: "running".to_owned(),
+                phase: PartPhase::Running,
             }],
+            phase: PartPhase::Running,
+            cluster: None,
+            backlogs: Vec::new(),
+            indexes: Vec::new(),
         }],
         peers: vec![PeerStatus {
             node: "b/main".parse().unwrap(),
             key,
             state: "connected".to_owned(),
             in_flight: 3,
+            phase: PartPhase::Waiting,
+            traffic: LineReport {
+                is_slow: true,
+                sent_bytes: 1,
+                received_bytes: 2,
+                waiting_bytes: 3,
+                piece_bytes: 4,
+                advances: 5,
+            },
         }],
         routes: vec![RouteStatus {
             node: "c/main".parse().unwrap(),
@@ -344,7 +380,33 @@ pub(crate) fn status() -> Status {
             hops: 2,
         }],
         refused_frames: 12,
+        topics: vec![TopicStatus {
+            url: "mqtt://hub/shop".to_owned(),
+            counts: Some(MessageCounts {
+                messages: 3,
+                repeats: 1,
+                last: Some(Timestamp::from_ns(7)),
+            }),
+            ..Default::default()
+        }],
+        problems,
+        airtime: None,
+        history_bytes: Some(9),
+        links_max: 1_024,
+        streams_max: None,
+        trusted: Vec::new(),
     }
+}
+
+pub(crate) fn outcome() -> WriteOutcome {
+    let mut outcome = WriteOutcome::at(revision(11));
+    outcome.changed = Some(true);
+    outcome.receipt = Some("12".to_owned());
+    outcome.skipped = 4;
+    outcome.refusals = vec![Refusal::new(RefusalKind::Exists, "a.b is there already")];
+    outcome.replaced = vec![ReplacedBag::new("a.c".to_owned(), 2)];
+    outcome.notes = vec![Note::new(NoteKind::Dots, &path("a"), "split")];
+    outcome
 }
 
 fn replies() -> Vec<Reply> {
@@ -363,21 +425,24 @@ fn replies() -> Vec<Reply> {
             revision: revision(12),
             rows: vec![row],
             next: Some(PageCursor { read: 5, page: 1 }),
+            notes: Vec::new(),
         }))
     });
     let mut replies: Vec<_> = pages.collect();
     replies.extend([
         Reply::Control(Box::new(control_status())),
         Reply::Session { session: [5; 16] },
-        Reply::Written(Written {
-            revision: revision(11),
-            skipped: 4,
-            first_skipped: vec![Refusal::new(RefusalKind::Exists, "a.b is there already")],
+        Reply::Written(outcome()),
+        Reply::Outcomes(vec![Ok(outcome()), Err(Refusal::no_node("a").of_edit(2))]),
+        Reply::ChangesPage(ChangesPage {
+            rows: Vec::new(),
+            next: None,
         }),
         Reply::Page(Box::new(Page {
             revision: revision(0),
             rows: Vec::new(),
             next: None,
+            notes: Vec::new(),
         })),
         Reply::Watching {
             from: revision(13),
@@ -385,11 +450,6 @@ fn replies() -> Vec<Reply> {
         },
         Reply::Status(Box::new(status())),
         Reply::Done,
-        Reply::Topics(vec![dhlrs_wire::TopicStatus {
-            url: "nats://hub/shop".to_owned(),
-            waiting: 3,
-            ..Default::default()
-        }]),
         Reply::Feeds(Box::new(feeds_status())),
         Reply::Drafts(Box::new(Drafts::Applied(DraftsApplied {
             revision: revision(12),
@@ -498,6 +558,7 @@ pub(crate) fn request(request: Request) -> Message {
         store: Some("orders".parse().unwrap()),
         hops: 16,
         timeout_ms: 5_000,
+        principal: None,
         request,
     }))
 }
@@ -521,6 +582,7 @@ pub(crate) fn messages() -> Vec<Message> {
             changes: 4_000_000_000,
         },
         Message::Cancel { id: u64::MAX },
+        Message::Slice(SliceMessage::Held(Some(300))),
         Message::Gossip {
             store: [3; 32],
             bytes: vec![1, 2, 255],

@@ -192,7 +192,7 @@ async fn write(
         .batch(vec![GuardedEdit::from(edit)])
         .timeout(PATIENCE)
         .await?;
-    match written.first_skipped.first() {
+    match written.refusals.first() {
         None => Ok(written.revision),
         Some(refusal) => Err(check_failed(format!(
             "{} refused {} bag nodes; the first error was: {}",

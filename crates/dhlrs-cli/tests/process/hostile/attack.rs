@@ -109,7 +109,7 @@ impl Attack {
             }
             Self::UnknownOp => {
                 let mut attempt = by.greet(|frame| frame);
-                let mut message = request(by.name(), Request::Status);
+                let mut message = request(by.name(), Request::Status { is_detailed: false });
                 // The op is the last byte, and this one says that another follows.
                 let last = message.len() - 1;
                 message[last] = 0xff;
@@ -158,6 +158,7 @@ fn request(source: &str, request: Request) -> Vec<u8> {
         hops: 16,
         timeout_ms: 5_000,
         request,
+        principal: None,
     };
     Message::Request(Box::new(message)).encode().unwrap()
 }

@@ -11,7 +11,7 @@ use dhlrs_identity::{
     Domain, Ed25519Signer, PublicKey, SecretKey, Signature, Verifier, VerifyError,
 };
 use dhlrs_link::{
-    ChannelProperties, Config, Ending, LinkId, LinkInput, LinkOutput, Links, Peer, Side,
+    ChannelProperties, Config, Ending, LinkId, LinkInput, LinkOutput, Links, Medium, Peer, Side,
 };
 use dhlrs_process_testkit::PATIENCE;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
@@ -87,6 +87,7 @@ impl Attacker {
         let mut links = Links::new(config, self.signer.clone(), Arc::new(Gullible), entropy);
         let opened = LinkInput::Opened {
             link: LINK,
+            medium: Medium::Local,
             capability: ChannelProperties {
                 frame_bytes_max: 1 << 20,
                 ordered: true,

@@ -46,7 +46,12 @@ fn opened(dir: &Path) -> Store {
     let mut store = Store::new(config, resolvers).unwrap();
     let mut recovered = |chunk, last| {
         let input = Input::Recovered { chunk, last };
-        store.handle(Time::default(), input, &mut Vec::new());
+        store.step(
+            Time::default(),
+            input,
+            dhlrs_store::Turn::Ends,
+            &mut Vec::new(),
+        );
     };
     let dir = DataDir::open_existing(OsVfs::new(), dir).unwrap();
     let log = dir

@@ -31,21 +31,17 @@ impl Entry {
     pub(super) fn is_empty(&self) -> bool {
         self.write.intent.edits.is_empty()
             && self.write.intent.emitted.is_empty()
-            && !self.write.extras.iter().any(Extra::has_effect)
-    }
-
-    fn adds(&self) -> bool {
-        Extra::adds(&self.write.extras).next().is_some()
+            && !self.write.intent.extras.iter().any(Extra::has_effect)
     }
 
     pub(super) fn clear(&mut self) {
         self.write.intent.edits.clear();
         self.write.intent.emitted.clear();
-        self.write.extras.clear();
+        self.write.intent.extras.clear();
     }
 
     /// Fails an undeliverable write without failing its session. A write is undeliverable if it is too large, is
-    /// denied, or has extras that a process cannot decode. The store may not have seen the write's counter, so the
+    /// denied, or cannot be decoded. The store may not have seen the write's counter, so the
     /// entry is kept and resent without content. The store refuses the empty write and consumes the counter, so that
     /// later writes can proceed. Returns whether the write has failed.
     pub(super) fn withdraw_if_undeliverable(
@@ -55,25 +51,9 @@ impl Entry {
     ) -> bool {
         let refusal = match refusal.kind() {
             RefusalKind::TooLarge if !self.is_empty() => refusal.clone(),
-            RefusalKind::Denied if !self.is_empty() => {
+            RefusalKind::Denied | RefusalKind::Unsupported if !self.is_empty() => {
                 self.take_back(refusal.outcome_unknown());
                 self.mark(refusal.clone())
-            }
-            RefusalKind::Unsupported if !self.write.extras.is_empty() => {
-                if !refusal.outcome_unknown() {
-                    self.attempts = self.attempts.saturating_sub(1);
-                }
-                let what = match self.write.extras.contains(&Extra::Confirm) {
-                    _ if matches!(self.write.extras.last(), Some(Extra::Once(_))) => {
-                        "has an idempotency key"
-                    }
-                    _ if Extra::ttls(&self.write.extras).next().is_some() => "has a TTL",
-                    _ if self.adds() => "has an add",
-                    true => "confirms its values",
-                    false => "has a precondition",
-                };
-                let message = format!("the write {what}, and {}", refusal.message());
-                self.mark(Refusal::new(RefusalKind::Unsupported, message))
             }
             _ => return false,
         };

@@ -10,8 +10,8 @@ use crate::requests::origin::{Attempt, AttemptKind};
 
 /// The maximum size in bytes of the writes that share a request. A larger write gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
-/// The assumed speed of a slow link, about 128 kbit/s. A write is resent to an older release only when the previous
-/// attempt would have arrived at this speed.
+/// The assumed speed of a slow link, about 128 kbit/s. An attempt without a caller gets the time that its write needs
+/// at this speed.
 const THIN_BYTES_PER_MS: usize = 16;
 
 impl Session {
@@ -77,8 +77,8 @@ impl Session {
 }
 
 fn may_follow(last: &Entry, next: &Entry) -> bool {
-    last.write.extras.is_empty()
-        && next.write.extras.is_empty()
+    last.write.intent.extras.is_empty()
+        && next.write.intent.extras.is_empty()
         && last.write.principal == next.write.principal
         && last.counter() + 1 == next.counter()
 }

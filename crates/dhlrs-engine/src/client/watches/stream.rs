@@ -215,16 +215,7 @@ impl Stream {
             }
             self.delivered_of_next += delivered;
             if !piece.more {
-                // Older nodes also report changes around the pattern's matches. Newer nodes do not repeat such changes,
-                // so those changes cannot be compared.
-                let is_told_again = match &self.watch.selection {
-                    Selection::Pattern(pattern) => piece.changes.iter().any(|change| {
-                        let paths = std::iter::once(&change.path).chain(&change.old_path);
-                        paths.into_iter().any(|path| pattern.matches_path(path))
-                    }),
-                    Selection::Path(_) => true,
-                };
-                self.seen = is_told_again.then(|| Seen {
+                self.seen = Some(Seen {
                     number,
                     meta: piece.meta.clone(),
                     changes: self.delivered_of_next,

@@ -135,8 +135,10 @@ fn numbers(header: &str) -> Option<(u64, usize)> {
 
 /// Answers a request of the local replica with a record of a checkpoint.
 pub(super) fn answer<P>(id: u64, found: Option<MeetingRecord>) -> MeetingOutput<P> {
-    let reply = found.and_then(|record| TopicCheckpoint::piece(&record.body));
-    MeetingOutput::Answer(id, reply.ok_or_else(missing))
+    let reply = found
+        .ok_or_else(missing)
+        .and_then(|record| TopicCheckpoint::piece(&record.body));
+    MeetingOutput::Answer(id, reply)
 }
 
 fn missing() -> Refusal {
@@ -169,8 +171,10 @@ impl<P: Clone> Meeting<P> {
     }
 
     fn begin_checkpoint(&mut self, mark: u64, place: P, body: &[u8]) -> Result<(), String> {
-        let begun = TopicCheckpoint::begin(body).filter(|begun| begun.mark().number() == mark);
-        let checkpoint = begun.ok_or("its first record is invalid")?;
+        let checkpoint = TopicCheckpoint::begin(body).map_err(|error| error.to_string())?;
+        if checkpoint.mark().number() != mark {
+            return Err("its first record belongs to another compaction point".to_owned());
+        }
         let known = self.checkpoints.arriving.entry(mark).or_default();
         let mut same = known.iter();
         // Two nodes may write the same checkpoint at the same time. The first copy of each record is used.
@@ -206,10 +210,15 @@ impl<P: Clone> Meeting<P> {
         let Some(arriving) = known.arriving.get_mut(&mark) else {
             return Ok(());
         };
-        let mut fitting = arriving.iter_mut();
-        let fitting = fitting.position(|(checkpoint, standing)| {
-            index == standing.places.len() && checkpoint.take(body)
-        });
+        let mut fitting = None;
+        for (at, (checkpoint, standing)) in arriving.iter_mut().enumerate() {
+            if index == standing.places.len()
+                && checkpoint.take(body).map_err(|error| error.to_string())?
+            {
+                fitting = Some(at);
+                break;
+            }
+        }
         // A record that fits no checkpoint is a duplicate, which another node has written.
         let Some(at) = fitting else { return Ok(()) };
         if let Some((_, standing)) = arriving.get_mut(at) {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_engine::port::{Input, Output, Turn};
 use dhlrs_engine::{AccessList, CallId, Config, Engine};
+use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
-use dhlrs_link::{LinkId, LinkInput, Side};
+use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{Authority, Replication};
 use dhlrs_wire::access::{AdminReply, KeyLine};
@@ -54,6 +54,7 @@ pub(super) fn intent(session: [u8; 16], edit: Edit) -> Intent {
         stamp: Stamp::ZERO,
         cause: Vec::new(),
         emitted: Vec::new(),
+        extras: Vec::new(),
     }
 }
 
@@ -121,6 +122,7 @@ impl Net {
                 end,
                 Input::Link(LinkInput::Opened {
                     link: LinkId::new(at as u64),
+                    medium: Medium::Local,
                     capability: STREAM,
                     side,
                 }),

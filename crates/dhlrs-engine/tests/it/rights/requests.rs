@@ -29,7 +29,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 40;
+pub(super) const VARIANTS: usize = 37;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -40,42 +40,37 @@ pub(super) fn variant(request: &R) -> usize {
         R::Changes { .. } => 3,
         R::NextChanges(_) => 4,
         R::Writes(_) => 5,
-        R::Report { .. } => 6,
-        R::Drain { .. } => 7,
-        R::IsResolved { .. } => 8,
-        R::Search(_) => 9,
-        R::Admin(_) => 10,
-        R::OpenSession => 11,
-        R::CloseSession { .. } => 12,
-        R::Read(_) => 13,
-        R::NextPage(_) => 14,
-        R::EndRead { .. } => 15,
-        R::Refresh { .. } => 16,
-        R::Watch(_) => 17,
-        R::Status => 18,
-        R::Feeds { .. } => 19,
-        R::Drafts(_) => 20,
-        R::History(_) => 21,
-        R::Checkpoint => 22,
-        R::Control(_) => 23,
-        R::MarkCheckpoint { .. } => 24,
-        R::Blob(_) => 25,
-        R::Topics => 26,
-        R::TimeToLive { .. } => 27,
-        R::ExpiringPaths { .. } => 28,
-        R::Backlogs { .. } => 29,
-        R::WatchSearch(_) => 30,
-        R::SearchAgain(_) => 31,
-        R::Indexes => 32,
-        R::Attributions(_) => 33,
-        R::Lock(_) => 34,
-        R::Roster(_) => 35,
-        R::IsReplica => 36,
-        R::Gap(_) => 37,
-        R::ChangeLog(_) => 38,
-        R::SignedAttributions(_) => 39,
-        // It is unwrapped before the check.
-        R::Delegated(_) => variant(&R::Writes(Vec::new())),
+        R::Drain { .. } => 6,
+        R::IsResolved { .. } => 7,
+        R::Search(_) => 8,
+        R::Admin(_) => 9,
+        R::OpenSession => 10,
+        R::CloseSession { .. } => 11,
+        R::Read(_) => 12,
+        R::NextPage(_) => 13,
+        R::EndRead { .. } => 14,
+        R::Refresh { .. } => 15,
+        R::Watch(_) => 16,
+        R::Status { .. } => 17,
+        R::Feeds { .. } => 18,
+        R::Drafts(_) => 19,
+        R::History(_) => 20,
+        R::Checkpoint => 21,
+        R::Control(_) => 22,
+        R::MarkCheckpoint { .. } => 23,
+        R::Blob(_) => 24,
+        R::TimeToLive { .. } => 25,
+        R::ExpiringPaths { .. } => 26,
+        R::Backlogs { .. } => 27,
+        R::WatchSearch(_) => 28,
+        R::SearchAgain(_) => 29,
+        R::Attributions(_) => 30,
+        R::Lock(_) => 31,
+        R::Roster(_) => 32,
+        R::IsReplica => 33,
+        R::Gap(_) => 34,
+        R::ChangeLog(_) => 35,
+        R::SignedAttributions(_) => 36,
     }
 }
 
@@ -125,11 +120,9 @@ pub(super) fn all() -> Vec<(Need, R)> {
     let row = Row { depth: 0, label: "r".parse().unwrap(), value: Some(1.into()), attributes: Attributes::new(), resolver: resolver.clone() };
     let touch = |position, overwrite| write(Edit::Set { path: mine(), content: None, attributes: None, position, overwrite });
     let mut all = vec![
-        (AnyLine, R::Status),
-        (AnyLine, R::Topics),
-        (AnyLine, R::Indexes),
+        (AnyLine, R::Status { is_detailed: false }),
         (AnyLine, R::Roster("main".parse().unwrap())),
-        (AnyLine, R::Report { with_problems: true }),
+        (AnyLine, R::Status { is_detailed: true }),
         (AnyLine, R::Names { keys: vec![key(FAR), key(OTHER)] }),
         (Admin, R::Admin(Box::new(AdminRequest::List))),
         (Admin, R::Backlogs { action: BacklogAction::Repair, target: None }),
@@ -221,9 +214,11 @@ fn writes(top: &str) -> [R; 11] {
     let (below, inside) = (format!("{top}.n"), || {
         intent([0; 16], set("top.mine.b", "b"))
     });
-    let with = |extra| R::Write {
-        intent: Box::new(inside()),
-        extras: vec![extra],
+    let with = |extra| {
+        R::write(dhlrs_wire::Intent {
+            extras: vec![extra],
+            ..inside()
+        })
     };
     let condition = GuardedEdit {
         edit: Edit::SetAttributes {

@@ -172,13 +172,12 @@ impl Fetcher {
     async fn retry(&mut self) -> Result<(), Error> {
         let report = self.node.report_of(None, false).await?;
         let reachable: Vec<_> = report
-            .status
             .routes
             .iter()
             .map(|route| route.node.clone())
             .collect();
         let (asked, asked_at) = &self.last_retry;
-        if reachable != *asked || report.lines.iter().all(|line| !line.is_slow) {
+        if reachable != *asked || report.peers.iter().all(|peer| !peer.traffic.is_slow) {
             self.radio_pause = RADIO_PAUSE.0;
         } else if asked_at.elapsed() >= self.radio_pause {
             self.radio_pause = RADIO_PAUSE.1.min(2 * self.radio_pause);

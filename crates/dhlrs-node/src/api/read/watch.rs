@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use dhlrs_bag::ChangeKind;
 use dhlrs_engine::CallId;
-use dhlrs_engine::port::Input;
+use dhlrs_engine::Input;
 use dhlrs_path::{ParsePathError, StoreName};
 use dhlrs_wire::{
     AnyReply, Delivery, Kinds, LiveSearch, Note, NoteKind, Refusal, RefusalKind, Revision,

@@ -5,7 +5,7 @@ use dhlrs_json::document::Action;
 pub use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
-use dhlrs_wire::{Refusal, RefusalKind, Selection, Written, views};
+use dhlrs_wire::{Refusal, RefusalKind, Selection, WriteOutcome, views};
 
 use crate::api::conversions::{IntoPath, IntoSelection};
 use crate::api::replica::with_cut;
@@ -104,11 +104,11 @@ pub struct BoundPolicy {
 
 request_builder! {
     /// A change of the binding of a policy.
-    SetPolicyBuilder { binding: Result<(Name, Value), Error> } -> Written
+    SetPolicyBuilder { binding: Result<(Name, Value), Error> } -> WriteOutcome
 }
 
 impl SetPolicyBuilder {
-    async fn ask(self) -> Result<Written, Error> {
+    async fn ask(self) -> Result<WriteOutcome, Error> {
         let (attributes, options) = (Attributes::from_iter([self.binding?]), self.options);
         // Any store would accept the attribute, but only a store that enforces policies has this
         // view.
@@ -166,11 +166,7 @@ impl ConflictsBuilder {
     async fn rows(&self) -> Result<Vec<FoundConflict>, Error> {
         let rows = self
             .options
-            .view(
-                views::CONFLICTS,
-                self.path.clone()?,
-                FoundConflict::arguments(),
-            )
+            .view(views::CONFLICTS, self.path.clone()?, Attributes::new())
             .await?;
         FoundConflict::of_rows(&rows).ok_or_else(Error::unexpected)
     }

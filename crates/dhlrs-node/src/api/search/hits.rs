@@ -24,8 +24,6 @@ pub struct Hits {
     /// The cursor for [`after`](super::SearchBuilder::after). `None`: no further record matches.
     pub after: Option<String>,
     /// Likely mistakes: a field that no record has, a type mismatch, or a map with keys in other shards.
-    pub notes: Vec<String>,
-    /// The same notes, with their kinds and remedies.
     pub note_details: Vec<Note>,
     /// The revision that was searched.
     pub revision: Revision,
@@ -93,7 +91,7 @@ impl Hits {
         }
         self.count != other.count
             || self.more != other.more
-            || self.notes != other.notes
+            || self.note_details != other.note_details
             || self
                 .records
                 .iter()

@@ -15,8 +15,6 @@ pub struct Removed {
     /// The number of matches that were skipped, because they had changed or been removed since the search.
     pub changed: u64,
     /// The notes of the search.
-    pub notes: Vec<String>,
-    /// The same notes, with their kinds and remedies.
     pub note_details: Vec<Note>,
 }
 
@@ -26,7 +24,7 @@ impl SearchBuilder {
     ///
     /// # Errors
     ///
-    /// `Invalid` if the search has matches and a [note](super::Hits::notes). Also the errors of the search and of a
+    /// `Invalid` if the search has matches and a [note](super::Hits::note_details). Also the errors of the search and of a
     /// write. Records are removed in transactions of 256, so some may have been removed before the error.
     pub async fn remove(self) -> Result<Removed, Error> {
         self.remove_with_reason(None).await
@@ -39,10 +37,10 @@ impl SearchBuilder {
         // Without any record in the result, the sort would not be evaluated.
         let all = search.clone().counted().limit(1).ask().await?;
         // With a misspelt field or a type mismatch, `!=` matches every record.
-        if let (Some(note), Some(1..)) = (all.notes.first(), all.count) {
+        if let (Some(note), Some(1..)) = (all.note_details.first(), all.count) {
             return Err(Refusal::new(
                 RefusalKind::Invalid,
-                format!("nothing was removed, because {note}"),
+                format!("nothing was removed, because {}", note.message),
             )
             .into());
         }
@@ -54,7 +52,7 @@ impl SearchBuilder {
                 .ask()
                 .await?;
             left = left.saturating_sub(hits.records.len());
-            removed.notes = hits.notes;
+
             removed.note_details = hits.note_details;
             let mut open = Vec::from_iter(hits.records.chunks(EXTRAS_MAX).rev());
             while let Some(records) = open.pop() {

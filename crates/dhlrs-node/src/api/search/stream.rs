@@ -25,7 +25,7 @@ impl SearchBuilder {
             records: Vec::new().into_iter(),
             next_page: None,
             after: None,
-            notes: Vec::new(),
+
             note_details: Vec::new(),
         };
         stream.prepare_page(stream.search.clone());
@@ -43,7 +43,7 @@ pub struct HitStream {
     /// `None`: `records` is the last page.
     next_page: Option<BoxFuture<'static, Result<Hits, Error>>>,
     after: Option<String>,
-    notes: Vec<String>,
+
     note_details: Vec<Note>,
 }
 
@@ -57,7 +57,7 @@ impl HitStream {
         self.try_next().await
     }
 
-    /// Collects the remaining records as values of a serde type. Each [note](Self::notes) is logged as a warning.
+    /// Collects the remaining records as values of a serde type. Each [note](Self::note_details) is logged as a warning.
     ///
     /// # Errors
     ///
@@ -67,19 +67,13 @@ impl HitStream {
         while let Some(hit) = self.next().await? {
             values.push(hit.to_type()?);
         }
-        for note in &self.notes {
-            warn!("note about a query: {note}");
+        for note in &self.note_details {
+            warn!("note about a query: {}", note.message);
         }
         Ok(values)
     }
 
-    /// The [notes](Hits::notes) of the pages so far.
-    #[must_use]
-    pub fn notes(&self) -> &[String] {
-        &self.notes
-    }
-
-    /// The same notes, with their kinds and remedies.
+    /// The [notes](Hits::note_details) of the pages so far.
     #[must_use]
     pub fn note_details(&self) -> &[Note] {
         &self.note_details
@@ -101,8 +95,12 @@ impl HitStream {
         self.left = self.left.saturating_sub(page.records.len());
         self.records = page.records.into_iter();
         for note in page.note_details {
-            if self.notes.len() < SEARCH_FIELDS_MAX && !self.notes.contains(&note.message) {
-                self.notes.push(note.message.clone());
+            if self.note_details.len() < SEARCH_FIELDS_MAX
+                && self
+                    .note_details
+                    .iter()
+                    .all(|known| known.message != note.message)
+            {
                 self.note_details.push(note);
             }
         }

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, SubscriberId};
+use dhlrs_engine::Input;
 use dhlrs_engine::Write;
-use dhlrs_engine::port::Input;
 use dhlrs_json::document::WriteOptions;
 use dhlrs_json::dots_note;
 use dhlrs_path::Path;
@@ -35,7 +35,6 @@ pub(crate) struct Envelope {
     pub(super) has_revision: bool,
     /// The revision since which the bag nodes of all edits must be unchanged.
     pub(super) unchanged_since: Option<RevisionFrom>,
-    pub(super) extras: Vec<Extra>,
     /// The edits that follow all others, and take no part in planning.
     pub(super) stamps: Vec<GuardedEdit>,
     pub(crate) write: Write,
@@ -55,7 +54,7 @@ impl Envelope {
             precondition: None,
             has_revision: false,
             unchanged_since: None,
-            extras: Vec::new(),
+
             stamps: Vec::new(),
             write: Write {
                 edits: Vec::new(),
@@ -63,6 +62,7 @@ impl Envelope {
                 incarnation: None,
                 reason: None,
                 emitted: Vec::new(),
+                extras: Vec::new(),
             },
             cause: Vec::new(),
 
@@ -83,9 +83,11 @@ impl Envelope {
             let paths = edits
                 .iter()
                 .map(|edit| edit.path().without_query().into_owned());
-            self.extras
+            self.write
+                .extras
                 .extend(paths.map(|path| Extra::Unchanged { path, revision }));
-            self.extras
+            self.write
+                .extras
                 .dedup_by(|a, b| a == b && !matches!(a, Extra::Add { .. }));
         }
     }
@@ -95,21 +97,25 @@ impl Envelope {
         mut edits: Vec<Part>,
         atomic: bool,
     ) -> Result<WriteOutcome, Error> {
-        if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
+        if !atomic
+            && self.precondition.is_some()
+            && Extra::adds(&self.write.extras).next().is_some()
+        {
             let message = "a batch cannot skip an add whose condition fails: use a transaction";
             return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
         }
         if self.precondition.is_some() || self.unchanged_since.is_some() {
             // An add cannot carry a precondition, so the precondition goes on an extra edit that keeps the value.
-            edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
+            edits.extend(Extra::adds(&self.write.extras).map(|(path, _)| keeping(path.clone())));
             if edits.is_empty() {
-                edits.extend(Extra::ttls(&self.extras).map(|(path, _)| keeping(path.clone())));
+                edits
+                    .extend(Extra::ttls(&self.write.extras).map(|(path, _)| keeping(path.clone())));
             }
         }
         self.condition(&mut edits);
         let has_revision = self.has_revision;
         let parts = Parts::of(edits);
-        let added = Extra::adds(&self.extras).find_map(|(path, _)| dots_note(path));
+        let added = Extra::adds(&self.write.extras).find_map(|(path, _)| dots_note(path));
         let dots = self.dots.take().map(|note| *note).or(added);
         let handle = &self.handle;
         let is_ready = matches!(parts, Parts::Edits(_)) && handle.shared.has_room();
@@ -142,12 +148,11 @@ impl Envelope {
         };
         let target = self.handle.address.clone();
         let timeout_ms = ms(self.timeout);
-        let (extras, cause) = (self.extras, self.cause);
+        let cause = self.cause;
         let input = |call| Input::Write {
             call,
             target,
             write,
-            extras,
             cause,
             timeout_ms,
             principal: self.handle.principal.clone(),

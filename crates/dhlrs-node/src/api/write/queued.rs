@@ -58,7 +58,7 @@ impl Queued {
             handle,
             timeout,
             options,
-            extras,
+            write,
             ..
         } = &self.envelope;
         let driver = DocumentDriver {
@@ -66,7 +66,7 @@ impl Queued {
             target: self,
             options: *options,
         };
-        let has_several = steps.len() + Extra::adds(extras).count() > 1;
+        let has_several = steps.len() + Extra::adds(&write.extras).count() > 1;
         match driver.run(steps).await {
             Ok(outcome) => Ok(outcome.written),
             Err((Some(step), error)) if has_several && let Some(kind) = error.refusal() => {
@@ -106,8 +106,8 @@ impl WriteTarget<Error> for Queued {
     fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Error> {
         let mut envelope = self.envelope.clone();
         // The later parts of a large document only add content, so they omit the caller's extras.
-        envelope.extras.retain(|_| !write.is_batch);
-        envelope.extras.extend(write.extras);
+        envelope.write.extras.retain(|_| !write.is_batch);
+        envelope.write.extras.extend(write.extras);
         Box::pin(self.send_in_turn(envelope, write.edits, !write.is_batch, write.is_last))
     }
 }

@@ -24,7 +24,6 @@ const ACKNOWLEDGED: SubscriberId = SubscriberId(*b"mqtt message qos");
 
 /// Stores messages until something fails.
 pub(in super::super) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
-    progress.position = progress.counts.to_string();
     let receiving = async { Session::begin(task, progress).await?.run(progress).await };
     let Err(end) = receiving.await;
     end
@@ -92,7 +91,7 @@ impl<'a> Session<'a> {
             for messages in batch?.chunk_by(|a, b| is_replay(a) == is_replay(b)) {
                 self.store_all(messages, progress).await?;
             }
-            progress.position = progress.counts.to_string();
+
             self.task.report_running(progress, false).await?;
             is_reported = false;
         }

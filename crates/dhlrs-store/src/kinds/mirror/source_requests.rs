@@ -9,7 +9,7 @@ use crate::durable::freshness::UpToDate;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::mirror::{Answer, Mirror, Phase};
 use crate::planted::MirrorFault;
-use crate::port::provenance::Provenance;
+
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
@@ -248,8 +248,9 @@ impl Mirror {
         let intents = packed(edits);
         self.health.answered(is_full, !intents.is_empty());
         if MirrorFault::AgeTooEarly.is_planted() && state.published.standing.is_complete {
-            let source = Box::new(state.published_source());
-            out.push(Output::Shown(source, Provenance::aged(up_to_date)));
+            let mut source = Box::new(state.published_source());
+            source.up_to_date = Some(up_to_date);
+            out.push(Output::Shown(source));
         }
         self.phase = Phase::Writing(Answer {
             is_logged: is_full || !intents.is_empty(),

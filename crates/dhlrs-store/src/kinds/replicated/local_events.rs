@@ -5,7 +5,7 @@ use dhlrs_bag::{Changes, Edit, Meta};
 use dhlrs_clock::Time;
 use dhlrs_feed::{Payload, Run, RunError};
 use dhlrs_resolver::Bound;
-use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
@@ -47,7 +47,7 @@ impl Replicated {
         cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
-        (intent, extras): (&Intent, &[Extra]),
+        intent: &Intent,
         revision: u64,
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
@@ -55,7 +55,7 @@ impl Replicated {
         let mut planner = Planner {
             grant: grant.as_ref(),
             intent,
-            extras,
+
             revision,
             room,
             random: cx.state.random(),

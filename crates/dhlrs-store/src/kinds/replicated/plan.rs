@@ -4,10 +4,10 @@ use std::error::Error as _;
 
 use dhlrs_bag::{Bag, Change, Edit, Op};
 use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
-use dhlrs_policy::{PolicyError, PolicyErrorKind, ShareWriter};
+use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, Note, OtherEvent, Refusal, RefusalCause, RefusalKind};
+use dhlrs_wire::{Extra, Intent, Note, OtherEvent, Refusal, RefusalKind};
 
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
@@ -39,7 +39,6 @@ pub(super) struct Plan {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Planner<'a> {
     pub(super) intent: &'a Intent,
-    pub(super) extras: &'a [Extra],
     /// The grant of the caller. `None`: only this process's grant applies.
     pub(super) grant: Option<&'a CallerGrant>,
     pub(super) revision: u64,
@@ -52,7 +51,7 @@ pub(super) struct Planner<'a> {
 
 impl Planner<'_> {
     pub(super) fn plan(&self, replica: &Replica, state: &mut State) -> Result<Plan, Refusal> {
-        let given = Edits::of(self.intent, self.extras);
+        let given = Edits::of(self.intent);
         let Some(joined) = Joined::of(self.intent) else {
             return self.plan_edits(replica, state, given);
         };
@@ -106,7 +105,7 @@ impl Planner<'_> {
                 .store_attempt(&head.bag, shares, self.writes_differences)
                 .removing_whole(removes_whole)
                 .granted(capability.or_else(|| replica.capability())),
-            confirms: self.extras.contains(&Extra::Confirm),
+            confirms: self.intent.extras.contains(&Extra::Confirm),
             local: Vec::new(),
         };
         if *continues_shares {
@@ -274,6 +273,6 @@ fn not_events(error: IntentError) -> Refusal {
         _ => RefusalKind::Invalid,
     };
     let of_policy = error.source().and_then(|source| source.downcast_ref());
-    let has_policy = of_policy.map(PolicyError::kind) == Some(PolicyErrorKind::HasPolicy);
-    Refusal::new(kind, error).with_cause(has_policy.then_some(RefusalCause::AddUnderPolicy))
+    let cause = of_policy.and_then(crate::write::order::cause_of_add);
+    Refusal::new(kind, error).with_cause(cause)
 }

@@ -124,7 +124,7 @@ impl Replicated {
         let reads_files = lane == Lane::Attributions
             || matches!(lane, Lane::History | Lane::Past) && cx.state.kept_log.is_some();
         match read {
-            Ok(read) if (is_large || reads_files) && !out.has_plain_driver => {
+            Ok(read) if is_large || reads_files => {
                 self.lanes.begin(lane, running);
                 out.push(Output::Prolonged(id));
                 out.push(Output::Work(Work(Task::Read(id, read))));

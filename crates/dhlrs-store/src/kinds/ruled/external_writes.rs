@@ -27,12 +27,12 @@ impl Ruled {
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.concludes {
-            return owned::order(cx.state, intent, &[], revision, room);
+            return owned::order(cx.state, intent, revision, room);
         }
         let edits = intent.edits.iter();
         let happened = edits.map(|edit| self.judge(cx, &edit.edit));
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
-        let ordered = owned::order(cx.state, intent, &[], revision, room)?;
+        let ordered = owned::order(cx.state, intent, revision, room)?;
         if let Some(leading) = &mut self.leading {
             leading.keep(&intent.edits, &self.own);
         }

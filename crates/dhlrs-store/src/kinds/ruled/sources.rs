@@ -18,7 +18,7 @@ use crate::durable::rules::Progress;
 pub(super) use crate::kinds::ruled::sources::queue::Seen;
 use crate::kinds::ruled::sources::queue::{Arrival, Queue, Rank};
 use crate::planted::MirrorFault;
-use crate::port::provenance::{Basis, Provenance};
+use crate::port::provenance::Basis;
 use crate::port::{Revised, Source};
 
 /// The time in ms after which the wait for another rule store is reported as a problem.
@@ -57,13 +57,7 @@ pub(super) struct Advance {
 impl Sources {
     /// Queues the new snapshots of a source. If the previous process logged its progress, a new source starts at the
     /// logged revision.
-    pub(super) fn push(
-        &mut self,
-        now: Time,
-        source: Source,
-        provenance: Provenance,
-        resumed: Option<&Progress>,
-    ) {
+    pub(super) fn push(&mut self, now: Time, source: Source, resumed: Option<&Progress>) {
         self.deliveries += 1;
         // Never resume at a time before the logged progress. Matches that have already reacted could be missing at that
         // time, and would lose their reaction records.
@@ -82,7 +76,7 @@ impl Sources {
         };
         let may_wait_long = resumed.is_some() || self.stalled_by().is_some();
         let queue = self.queues.entry(source.store.clone()).or_default();
-        queue.push(source, provenance, arrival);
+        queue.push(source, arrival);
         if may_wait_long {
             queue.trim();
         }

@@ -160,13 +160,9 @@ impl TimedNodes {
 }
 
 /// If a write sets or clears the deadline of a map key, extends the write to also remove the key's `expires` attribute.
-pub(super) fn replacing_attributes<'a>(
-    tree: &Tree,
-    intent: &'a Intent,
-    extras: &[Extra],
-) -> Cow<'a, Intent> {
-    let mut intent = Cow::Borrowed(intent);
-    for (key, _) in Extra::ttls(extras) {
+pub(super) fn replacing_attributes<'a>(tree: &Tree, given: &'a Intent) -> Cow<'a, Intent> {
+    let mut intent = Cow::Borrowed(given);
+    for (key, _) in Extra::ttls(&given.extras) {
         if tree.stored_node(key).and_then(expires_ms).is_some()
             && let Ok(path) = format!("{key}?{EXPIRES}").parse()
         {

@@ -35,22 +35,19 @@ impl Forwards {
         }
     }
 
-    pub(crate) fn phases(&self, head: &Head) -> Vec<PartPhase> {
-        let phase = |running| match self.condition(running, head) {
-            Condition::Stopped(_) => PartPhase::Stopped,
-            Condition::Refused(_) => PartPhase::Waiting,
-            Condition::StandsBy | Condition::Running => PartPhase::Running,
-        };
-        self.list.iter().map(phase).collect()
-    }
-
     pub(crate) fn status(&self, head: &Head) -> Vec<ForwardStatus> {
         let status = |running: &Running| {
             let cursor = running
                 .progress
                 .as_ref()
                 .or(head.forwards.get(&running.outlet.id));
-            let state = match self.condition(running, head) {
+            let condition = self.condition(running, head);
+            let phase = match condition {
+                Condition::Stopped(_) => PartPhase::Stopped,
+                Condition::Refused(_) => PartPhase::Waiting,
+                Condition::StandsBy | Condition::Running => PartPhase::Running,
+            };
+            let state = match condition {
                 Condition::Stopped(why) => why,
                 Condition::Refused(_) => "waiting for the target",
                 Condition::StandsBy => "standing by for the leader",
@@ -62,6 +59,7 @@ impl Forwards {
                 revision: cursor.map_or(0, |cursor| cursor.revision),
                 refused: cursor.map_or(0, |cursor| cursor.refused),
                 state: state.to_owned(),
+                phase,
             }
         };
         self.list.iter().map(status).collect()

@@ -114,7 +114,7 @@ impl Sending<'_> {
         }
         let upto = self.running.inherited_upto.unwrap_or(u64::MAX);
         let window = &mut self.running.window;
-        let shares = window.shares_requests() && !self.out.has_plain_driver;
+        let shares = window.shares_requests();
         for mut intents in bulk::requests(window.send(self.now.monotonic_ms, session, upto), shares)
         {
             let first = intents.first().map_or(0, |intent| intent.msg_id.counter);

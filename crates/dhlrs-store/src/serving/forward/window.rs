@@ -76,6 +76,7 @@ impl Message {
             stamp: self.stamp,
             cause: self.cause.clone(),
             emitted: Vec::new(),
+            extras: Vec::new(),
         }
     }
 }

@@ -6,7 +6,7 @@ pub(super) mod walk;
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, BagNode, Change, Timestamp, Tree, Value};
-use dhlrs_path::{Pattern, StoreName};
+use dhlrs_path::Pattern;
 use dhlrs_rules::{FieldTest, Formula, RecordField, value_order};
 use dhlrs_wire::IndexReport;
 use entries::{Entries, Entry, Span};
@@ -119,11 +119,10 @@ impl Index {
         })
     }
 
-    pub(super) fn report(&self, store: &StoreName) -> IndexReport {
+    pub(super) fn report(&self) -> IndexReport {
         let entries = &self.entries;
         let nulls = entries.narrow(&entries.all(), |value| value_order(value, &Value::Null));
         IndexReport {
-            store: store.to_string(),
             pattern: self.declared.pattern.to_string(),
             field: RecordField::new(&self.declared.field).spelling(),
             records: entries.len() as u64,

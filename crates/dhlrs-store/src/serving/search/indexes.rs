@@ -74,8 +74,8 @@ impl Indexes {
             .sum()
     }
 
-    pub(crate) fn reports(&self, store: &StoreName) -> Vec<IndexReport> {
-        self.all.iter().map(|index| index.report(store)).collect()
+    pub(crate) fn reports(&self) -> Vec<IndexReport> {
+        self.all.iter().map(|index| index.report()).collect()
     }
 
     /// Returns the log line that suggests an index after a slow search. `None`: the line was already logged.

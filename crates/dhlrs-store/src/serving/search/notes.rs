@@ -1,4 +1,4 @@
-//! The notes of a search. Released programs show and compare their messages.
+//! The notes of a search.
 
 use dhlrs_bag::{Tree, Value};
 use dhlrs_rules::{FormulaNote, RecordField};

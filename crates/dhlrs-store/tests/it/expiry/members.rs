@@ -1,7 +1,7 @@
 //! Expiry at two members of a cluster whose clocks differ.
 
 use dhlrs_bag::{GuardedEdit, Timestamp, Value};
-use dhlrs_store::{ExtendedOutput, Store, StrongInput, StrongOutput};
+use dhlrs_store::{Output, Store, StrongInput, StrongOutput};
 use dhlrs_wire::{ClusterReport, Extra, MemberReport, PartPhase, Reply, Request, Ttl};
 
 use super::{tell, ttl};
@@ -23,7 +23,7 @@ struct Pair {
 fn member(wall_ms: u64) -> Bench {
     let mut bench = Bench::in_memory();
     bench.store = Store::strong(config(true), resolvers()).unwrap();
-    bench.extended = Some(Vec::new());
+    bench.held = Some(Vec::new());
     bench.now.wall_ms = wall_ms;
     bench
 }
@@ -68,9 +68,9 @@ impl Pair {
     }
 
     fn commit(&mut self) {
-        for output in self.leader.take_extended() {
+        for output in self.leader.take_held() {
             match output {
-                ExtendedOutput::Strong(StrongOutput::Propose { records, .. }) => {
+                Output::Strong(StrongOutput::Propose { records, .. }) => {
                     apply(&mut self.leader, &records);
                     if !self.is_cut {
                         apply(&mut self.follower, &records);
@@ -78,7 +78,7 @@ impl Pair {
                     self.log.push(records.to_vec());
                     self.commit();
                 }
-                ExtendedOutput::Strong(StrongOutput::Image(image)) => {
+                Output::Strong(StrongOutput::Image(image)) => {
                     let chunks = image.chunks().map(Result::unwrap).collect();
                     tell(&mut self.follower, StrongInput::Install { chunks });
                 }
@@ -107,7 +107,7 @@ impl Pair {
     /// The tickets that are not committed are lost.
     fn swap(&mut self) {
         tell(&mut self.leader, StrongInput::Follows { leader: None });
-        self.leader.take_extended();
+        self.leader.take_held();
         std::mem::swap(&mut self.leader, &mut self.follower);
         tell(&mut self.leader, StrongInput::Leads { lead: 1 });
     }

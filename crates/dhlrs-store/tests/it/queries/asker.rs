@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::Attributes;
 use dhlrs_clock::Time;
-use dhlrs_store::port::{Input, Output, Turn};
 use dhlrs_store::{IndexedField, RequestId, Store, StrongInput, StrongOutput, Work};
+use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, LiveSearch, Search, Searched};
 
 use crate::bench::{Bench, remote};

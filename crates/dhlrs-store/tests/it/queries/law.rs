@@ -4,7 +4,7 @@ use dhlrs_bag::{
     Attributes, Branch, Content, Edit, GuardedEdit, Position, Row, SortField, Tree, Value,
 };
 use dhlrs_process_testkit::{Random, repetitions};
-use dhlrs_store::port::Input;
+use dhlrs_store::Input;
 use dhlrs_store::{Derived, RequestId, Store, StrongInput, StrongOutput};
 use dhlrs_wire::{AnyReply, AnyRequest, LiveSearch, Search, Searched};
 

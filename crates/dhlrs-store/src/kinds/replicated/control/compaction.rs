@@ -93,17 +93,13 @@ impl Replicated {
         let Some(feeds) = replica.feeds_at_mark(&ends).filter(|_| !ends.is_empty()) else {
             return;
         };
-        let mut mark = Box::new(NextMark {
+        let mark = Box::new(NextMark {
             feeds,
             trial: replica.reducer.mark_trial(ends),
             outcome: None,
         });
-        if !out.has_plain_driver {
-            self.marking.is_trying = true;
-            return out.push(Output::Work(Work(Task::Try(mark))));
-        }
-        mark.try_out();
-        self.write_mark(cx, now, mark, out);
+        self.marking.is_trying = true;
+        out.push(Output::Work(Work(Task::Try(mark))));
     }
 
     /// Writes the markers of overruled edits, which the next checkpoint must have. Returns whether it has written any.

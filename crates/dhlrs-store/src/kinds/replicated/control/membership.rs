@@ -8,7 +8,7 @@ use dhlrs_feed::{
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_wire::{DraftCause, Refusal, RefusalKind};
+use dhlrs_wire::{DraftCause, Refusal, RefusalCause, RefusalKind};
 
 use crate::kinds::replicated::queries::event_row::path_of;
 use crate::kinds::replicated::replica::{Feeds, Replica};
@@ -114,7 +114,8 @@ impl Replica {
                      control log is adopted. `dhlrs control show '//{store}'` prints its last record; if no other node \
                      has a later one, run `dhlrs control adopt '//{store}'`"
                 );
-                return Err(Refusal::new(RefusalKind::Unavailable, message));
+                let refusal = Refusal::new(RefusalKind::Unavailable, message);
+                return Err(refusal.with_cause(RefusalCause::AwaitsAdoption));
             }
             Standing::Waits | Standing::HasToAsk | Standing::Asked => {
                 let message = "the feed of this process has ended, and the root-key node was asked for a new feed: \

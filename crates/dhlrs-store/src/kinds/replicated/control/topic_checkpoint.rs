@@ -1,9 +1,9 @@
 //! The checkpoint of a compaction point in a topic: one record that describes it, then one record for each chunk.
 
 use dhlrs_blob::{Outline, PIECE_BYTES};
-use dhlrs_codec::bounded_bytes;
+use dhlrs_codec::{as_bytes, bounded_bytes};
 use dhlrs_feed::{ControlRecord, SIGNED_RECORD_BYTES_MAX, SignedRecord};
-use dhlrs_wire::BlobReply;
+use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 use serde::{Deserialize, Serialize};
 
 use crate::durable::mark_checkpoint::{outline, part};
@@ -15,12 +15,28 @@ pub const TOPIC_RECORD_BYTES_MAX: usize = 600 << 10;
 #[derive(Serialize, Deserialize)]
 struct Head {
     #[serde(
-        serialize_with = "dhlrs_codec::as_bytes",
+        serialize_with = "as_bytes",
         deserialize_with = "bounded_bytes::<_, SIGNED_RECORD_BYTES_MAX>"
     )]
     mark: Vec<u8>,
     outline: Outline,
 }
+
+/// The record of one chunk.
+#[derive(Serialize, Deserialize)]
+struct Chunk {
+    /// [`PLAIN`] or [`DEFLATED`].
+    encoding: u8,
+    #[serde(
+        serialize_with = "as_bytes",
+        deserialize_with = "bounded_bytes::<_, PIECE_BYTES>"
+    )]
+    bytes: Vec<u8>,
+}
+
+const PLAIN: u8 = 2;
+/// Raw DEFLATE (RFC 1951).
+const DEFLATED: u8 = 3;
 
 /// A checkpoint that is being read from a topic.
 #[derive(Debug)]
@@ -48,21 +64,29 @@ impl TopicCheckpoint {
         let head = dhlrs_codec::encode(&head, TOPIC_RECORD_BYTES_MAX).ok()?;
         let piece = move |index: usize| {
             let piece = bytes.chunks(PIECE_BYTES).nth(index).unwrap_or_default();
-            dhlrs_codec::encode(&deflated(piece), TOPIC_RECORD_BYTES_MAX).unwrap_or_default()
+            let (encoding, bytes) = match deflated(piece) {
+                BlobReply::Deflated(bytes) => (DEFLATED, bytes),
+                _ => (PLAIN, piece.to_vec()),
+            };
+            dhlrs_codec::encode(&Chunk { encoding, bytes }, TOPIC_RECORD_BYTES_MAX)
+                .unwrap_or_default()
         };
         Some(std::iter::once(head).chain((0..count).map(piece)))
     }
 
-    /// Starts with the first record. `None`: the record describes no checkpoint, or a checkpoint that does not match
-    /// its compaction point. The signature of the compaction point is not checked.
-    #[must_use]
-    pub fn begin(record: &[u8]) -> Option<Self> {
-        let head: Head = dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).ok()?;
-        let mark = SignedRecord::decode(&head.mark).ok()?;
-        let ControlRecord::Mark { hash, .. } = mark.record() else {
-            return None;
-        };
-        (head.outline.hash().as_bytes() == hash).then_some(Self {
+    /// Starts with the first record. The signature of the compaction point is not checked.
+    ///
+    /// # Errors
+    ///
+    /// The record describes no checkpoint, or a checkpoint that does not match its compaction point.
+    pub fn begin(record: &[u8]) -> Result<Self, Refusal> {
+        let head: Head = dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).map_err(invalid)?;
+        let mark = SignedRecord::decode(&head.mark).map_err(invalid)?;
+        if !matches!(mark.record(), ControlRecord::Mark { hash, .. } if head.outline.hash().as_bytes() == hash)
+        {
+            return Err(invalid("it does not match its compaction point"));
+        }
+        Ok(Self {
             mark,
             outline: head.outline,
             next: 0,
@@ -71,22 +95,36 @@ impl TopicCheckpoint {
     }
 
     /// Adds a chunk's record. Returns whether it was the expected next chunk.
-    pub fn take(&mut self, record: &[u8]) -> bool {
-        let piece = Self::piece(record).and_then(|reply| inflated(&reply));
-        let Some(piece) = piece.filter(|piece| self.outline.fits(self.next, piece)) else {
-            return false;
-        };
+    ///
+    /// # Errors
+    ///
+    /// The record contains no chunk.
+    pub fn take(&mut self, record: &[u8]) -> Result<bool, Refusal> {
+        let piece =
+            inflated(&Self::piece(record)?).ok_or_else(|| invalid("its compression is damaged"))?;
+        if !self.outline.fits(self.next, &piece) {
+            return Ok(false);
+        }
         self.next += 1;
         if part(&self.begin).is_none() {
             self.begin.extend(piece);
         }
-        true
+        Ok(true)
     }
 
-    /// Converts a record's chunk to a reply for a neighbour. Returns `None` if the record contains no chunk.
-    #[must_use]
-    pub fn piece(record: &[u8]) -> Option<BlobReply> {
-        dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).ok()
+    /// Converts a record's chunk to a reply for a neighbour.
+    ///
+    /// # Errors
+    ///
+    /// The record contains no chunk.
+    pub fn piece(record: &[u8]) -> Result<BlobReply, Refusal> {
+        let Chunk { encoding, bytes } =
+            dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).map_err(invalid)?;
+        match encoding {
+            PLAIN => Ok(BlobReply::Piece(bytes)),
+            DEFLATED => Ok(BlobReply::Deflated(bytes)),
+            _ => Err(invalid(format_args!("unknown encoding {encoding}"))),
+        }
     }
 
     /// Returns the data with which the feeds continue from the compaction point. `None`: chunks are missing.
@@ -108,4 +146,11 @@ impl TopicCheckpoint {
     pub const fn outline(&self) -> &Outline {
         &self.outline
     }
+}
+
+fn invalid(why: impl std::fmt::Display) -> Refusal {
+    Refusal::new(
+        RefusalKind::Invalid,
+        format_args!("invalid record of a checkpoint: {why}"),
+    )
 }

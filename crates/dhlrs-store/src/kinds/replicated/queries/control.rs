@@ -9,7 +9,7 @@ use dhlrs_feed::{
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::{
     AnyAnswer, AnyReply, AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow,
-    ControlStanding, ControlStatus, Refusal, RefusalKind,
+    ControlStanding, ControlStatus, Refusal, RefusalCause, RefusalKind,
 };
 
 use crate::durable::record::Merged;
@@ -172,7 +172,8 @@ impl Replicated {
                  number {}, run `dhlrs control adopt`",
                 log.number()
             );
-            return Err(Refusal::new(RefusalKind::Unavailable, message));
+            let refusal = Refusal::new(RefusalKind::Unavailable, message);
+            return Err(refusal.with_cause(RefusalCause::AwaitsAdoption));
         }
         match self.write_record(cx, now, record, out) {
             true => Ok(()),

@@ -5,7 +5,7 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::Dep;
 use dhlrs_path::Path;
 use dhlrs_policy::PolicyBindings;
-use dhlrs_reducer::{ConflictKind, Reducer};
+use dhlrs_reducer::Reducer;
 use dhlrs_wire::{Read, Refusal, RefusalKind, Selection, Token, views};
 
 use crate::kinds::replicated::replica::Replica;
@@ -131,19 +131,13 @@ fn list_conflicts(
         ));
     };
     let path = path.without_query();
-    let mut conflicts = reducer.conflicts_below(bag, &path);
+    let conflicts = reducer.conflicts_below(bag, &path);
     if conflicts.is_empty() && bag.stored_node(&path).is_none() {
         return Err(Refusal::new(
             RefusalKind::Missing,
             format!("{path} is missing"),
         ));
     }
-    let knows = |argument| read.arguments.get(argument).is_some();
-    conflicts.retain(|(_, conflict)| match conflict.kind {
-        ConflictKind::Removed => knows(views::REMOVED_ARGUMENT),
-        ConflictKind::Duplicate => knows(views::RECORDS_ARGUMENT),
-        _ => true,
-    });
     for (entry, (path, conflict)) in (0_i64..).zip(conflicts) {
         let mut common = vec![
             (views::PATH, Value::from(path.as_str())),
@@ -163,7 +157,7 @@ fn list_conflicts(
             let file = conflict.files.get(at).cloned().unwrap_or_default();
             rows.push_with(file, sibling.value, common.iter().cloned().chain(own))?;
         }
-        if let Some(record) = conflict.record.filter(|_| knows(views::RECORDS_ARGUMENT)) {
+        if let Some(record) = conflict.record {
             let encoded = dhlrs_codec::encode(&record, usize::MAX)
                 .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
             common.push((views::RECORD, true.into()));

@@ -9,7 +9,7 @@ use dhlrs_trigger::touches;
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::ruled::restores::is_restore;
-use crate::port::provenance::{Basis, Provenance, WholeState};
+use crate::port::provenance::{Basis, WholeState};
 use crate::port::{Revised, Source};
 use crate::serving::readers::{BACKLOG_BYTES_MAX, BACKLOG_REVISIONS_MAX, revised_bytes};
 
@@ -68,16 +68,16 @@ impl Seen {
 
 impl Queue {
     /// Queues the delivered snapshots that are not yet known.
-    pub(super) fn push(&mut self, source: Source, provenance: Provenance, mut arrival: Arrival) {
+    pub(super) fn push(&mut self, mut source: Source, mut arrival: Arrival) {
         // Do not replay a source that is or depends on a mirror. Such a source does not deliver every revision, and
         // after a start it is too stale to trigger calls.
         arrival
             .resumes
-            .take_if(|_| self.newest().is_some() || provenance.up_to_date.is_some());
+            .take_if(|_| self.newest().is_some() || source.up_to_date.is_some());
         self.is_replicated = source.is_replicated;
-        match provenance.states {
+        match source.states.take() {
             Some(states) => self.push_whole_states(&states, arrival),
-            None => self.push_revisions(&source, provenance.up_to_date, arrival),
+            None => self.push_revisions(&source, source.up_to_date, arrival),
         }
         let oldest = self
             .present
