@@ -9,7 +9,7 @@ use dhlrs_blob::BlobId;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::Authority;
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request};
 
 use download::{Download, Step, Wanted};
 
@@ -112,7 +112,7 @@ impl Blobs {
         match job {
             Job::Request { id, store, missing } => match (result, missing) {
                 (Ok(Some(reply)), _) => {
-                    router.complete(id, Ok(AnyReply::Blob(Box::new(reply))));
+                    router.complete(id, Ok(Reply::Blob(Box::new(reply))));
                 }
                 (Err(refusal), _) => router.complete(id, Err(refusal)),
                 (Ok(None), Some((blob, wanted))) if is_replicated(router, &store) => {
@@ -125,7 +125,7 @@ impl Blobs {
                 }
             },
             Job::Read(key, number, id) => match result {
-                Ok(Some(reply)) => router.complete(id, Ok(AnyReply::Blob(Box::new(reply)))),
+                Ok(Some(reply)) => router.complete(id, Ok(Reply::Blob(Box::new(reply)))),
                 Err(refusal) => router.complete(id, Err(refusal)),
                 Ok(None) => {
                     // The download fails, so that the requests for other pieces begin again too.
@@ -151,12 +151,7 @@ impl Blobs {
     }
 
     /// Handles another process's answer to a query of a download.
-    pub(crate) fn answered(
-        &mut self,
-        router: &mut Router<'_>,
-        query: BlobQuery,
-        result: AnyAnswer,
-    ) {
+    pub(crate) fn answered(&mut self, router: &mut Router<'_>, query: BlobQuery, result: Answer) {
         let BlobQuery {
             key,
             number,
@@ -164,7 +159,7 @@ impl Blobs {
             kind,
         } = query;
         let result = result.and_then(|reply| match reply {
-            AnyReply::Blob(reply) => Ok(*reply),
+            Reply::Blob(reply) => Ok(*reply),
             _ => Err(Refusal::new(
                 RefusalKind::Unsupported,
                 format!("{from} does not support blobs"),
@@ -336,7 +331,7 @@ impl Blobs {
                     from,
                     kind,
                 };
-                let request = AnyRequest::Blob(Box::new(request));
+                let request = Request::Blob(Box::new(request));
                 router.request(
                     Requester::Download(Box::new(query)),
                     &target,
@@ -359,7 +354,7 @@ impl Blobs {
                 self.start_request_job(router, request, store, job, read);
             }
             Step::Answer(request, result) => {
-                let result = result.map(|reply| AnyReply::Blob(Box::new(reply)));
+                let result = result.map(|reply| Reply::Blob(Box::new(reply)));
                 router.complete(request, result);
             }
             Step::WarnOfMismatch(from, what) => {

@@ -17,7 +17,7 @@ use dhlrs_resolver::Resolvers;
 use dhlrs_rules::FunctionOptions;
 use dhlrs_store::{Authority, Keys, Neighbour, Ruling, Store, StoreError};
 use dhlrs_wire::access::{Holder, Principal};
-use dhlrs_wire::{AnyReply, BlobReply, KnownName, Refusal};
+use dhlrs_wire::{BlobReply, KnownName, Refusal, Reply};
 
 use crate::blobs::Blobs;
 use crate::client::remote_reads::RemoteReads;
@@ -363,7 +363,7 @@ impl Engine {
 
     /// Answers [`ToTopic::Asks`](crate::ToTopic::Asks).
     pub fn topic_answers(&mut self, id: u64, result: Result<BlobReply, Refusal>) {
-        let answer = result.map(|reply| AnyReply::Blob(Box::new(reply)));
+        let answer = result.map(|reply| Reply::Blob(Box::new(reply)));
         self.replication.topics.answer(id, answer);
     }
 

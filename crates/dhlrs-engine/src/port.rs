@@ -18,8 +18,8 @@ use dhlrs_store::{AttributionBatch, ErrandId, Image, Recovered, Work, Worked};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{
-    AnyAnswer, AnyRequest, BlobReply, BlobRequest, Delivery, Extra, Incarnation, Intent, KnownName,
-    LiveSearch, OtherEvent, PrunedBlobs, Refusal, Revision, Watch,
+    Answer, BlobReply, BlobRequest, Delivery, Extra, Incarnation, Intent, KnownName, LiveSearch,
+    OtherEvent, PrunedBlobs, Refusal, Request, Revision, Watch,
 };
 
 use crate::access::AccessList;
@@ -45,7 +45,7 @@ pub enum Input {
         node: NodeName,
         store: Option<StoreName>,
         /// Writes and watches have inputs of their own.
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
         /// Whether the caller specified no timeout. If so, a long read of a local store may exceed the default timeout.
         is_default_timeout: bool,
@@ -277,7 +277,7 @@ pub enum Output {
     /// A line for the log about a grant, a revocation or an eviction.
     Decided { store: StoreName, line: String },
     /// The answer to a call.
-    Answer { call: CallId, result: AnyAnswer },
+    Answer { call: CallId, result: Answer },
     /// The next delivery of a watch's stream.
     Deliver { call: CallId, delivery: Delivery },
     /// A warning for the operator.

@@ -22,7 +22,7 @@ use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, HOPS_MAX, Message};
+use dhlrs_wire::{Answer, Delivery, HOPS_MAX, Message, Request};
 
 use crate::cluster::Cluster;
 use crate::peers::Peers;
@@ -52,11 +52,11 @@ pub(crate) enum Event {
         id: u64,
         source: NodeName,
         store: Option<StoreName>,
-        request: AnyRequest,
+        request: Request,
     },
     /// A request for an attachment was cancelled, or has timed out.
     BlobRequestEnded(u64),
-    Answer(Requester, AnyAnswer),
+    Answer(Requester, Answer),
     /// The next delivery for a watch that this process's own code has opened.
     Delivery(CallId, Delivery),
 }
@@ -87,7 +87,7 @@ struct NewRequest {
     is_of_admin: bool,
     /// Number of processes that the request may still pass through.
     hops: u8,
-    body: AnyRequest,
+    body: Request,
     timeout_ms: u64,
 }
 
@@ -107,7 +107,7 @@ impl Router<'_> {
         &mut self,
         origin: impl Into<Origin>,
         target: &StoreAddress,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) {
         let (node, store) = (target.node().clone(), Some(target.store().clone()));
@@ -120,7 +120,7 @@ impl Router<'_> {
         origin: Origin,
         target: NodeName,
         store: Option<StoreName>,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) {
         self.dispatch(self.own_request(origin, target, store, request, timeout_ms));
@@ -132,7 +132,7 @@ impl Router<'_> {
         principal: Option<Arc<Principal>>,
         origin: Origin,
         target: &StoreAddress,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) {
         let (node, store) = (target.node().clone(), Some(target.store().clone()));
@@ -145,7 +145,7 @@ impl Router<'_> {
         origin: Origin,
         target: NodeName,
         store: Option<StoreName>,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) -> NewRequest {
         // A strong store sends requests under the cluster's name. A session belongs to one source name, and the next

@@ -25,7 +25,7 @@ use dhlrs_feed::Run;
 use dhlrs_policy::Policies;
 use dhlrs_rules::Outcome;
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::config::{Authority, Config, Replication};
 use crate::durable::freshness::Standing;
@@ -416,7 +416,7 @@ impl Kind {
         cx: &mut Context<'_>,
         now: Time,
         errand: ErrandId,
-        result: AnyAnswer,
+        result: Answer,
         out: &mut Outputs,
     ) {
         match self {

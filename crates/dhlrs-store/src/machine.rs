@@ -38,7 +38,7 @@ use dhlrs_policy::Policies;
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
-use dhlrs_wire::{AnyRequest, Revision};
+use dhlrs_wire::{Request, Revision};
 
 use crate::config::{self, Config};
 use crate::durable::entry::pack;
@@ -289,7 +289,7 @@ impl Store {
         let is_write = matches!(
             &input,
             Input::Request {
-                request: AnyRequest::Write(_),
+                request: Request::Write(_),
                 ..
             }
         );

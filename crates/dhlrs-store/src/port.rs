@@ -20,7 +20,7 @@ use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Extra, Revision};
+use dhlrs_wire::{Answer, Delivery, Extra, Request, Revision};
 
 use crate::durable::freshness::UpToDate;
 use crate::durable::image::Image;
@@ -43,7 +43,7 @@ pub enum Input {
         /// The principal that the history records for a write. `None`: this process makes the request for itself.
         principal: Option<Arc<Principal>>,
         timeout_ms: u64,
-        request: AnyRequest,
+        request: Request,
     },
     /// The caller no longer waits for the answer. If the request is a watch, the watch ends.
     Cancel(RequestId),
@@ -65,7 +65,7 @@ pub enum Input {
         result: Result<Content, ResolveError>,
     },
     /// The answer to a request that the store itself has made.
-    ErrandDone { errand: ErrandId, result: AnyAnswer },
+    ErrandDone { errand: ErrandId, result: Answer },
     /// A message or link event from a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
@@ -226,7 +226,7 @@ pub enum Output {
     /// A new tree is published: readers see it from now on.
     Published { tree: Snapshot, revision: Revision },
     /// The answer to a request.
-    Answer { id: RequestId, result: AnyAnswer },
+    Answer { id: RequestId, result: Answer },
     /// The next part of a watch's stream.
     Deliver { id: RequestId, delivery: Delivery },
     /// Call a resolver, then pass in [`Input::Resolved`].
@@ -237,7 +237,7 @@ pub enum Output {
     Errand {
         errand: ErrandId,
         target: StoreAddress,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     },
     /// Write to another store for a trigger, in the session that this process has with that store.

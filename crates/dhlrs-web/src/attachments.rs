@@ -3,7 +3,7 @@
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind, WriteOutcome};
+use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind, Reply, Request, WriteOutcome};
 use serde_json::json;
 
 use crate::blob_disk::{BlobDisk, check_size};
@@ -229,7 +229,7 @@ pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
             .shared
             .ask_base(
                 Some(store.name().clone()),
-                AnyRequest::Blob(Box::new(BlobRequest::Find(id))),
+                Request::Blob(Box::new(BlobRequest::Find(id))),
             )
             .await
         {
@@ -387,21 +387,18 @@ async fn wait_for_fetch(store: &Handle, outline: &Outline, mut held: u32) -> Res
 async fn held_after(store: &Handle, request: BlobRequest) -> Result<u32> {
     match store
         .shared
-        .ask_base(
-            Some(store.name().clone()),
-            AnyRequest::Blob(Box::new(request)),
-        )
+        .ask_base(Some(store.name().clone()), Request::Blob(Box::new(request)))
         .await?
     {
-        AnyReply::Blob(reply) if let BlobReply::Held { pieces } = *reply => Ok(pieces),
+        Reply::Blob(reply) if let BlobReply::Held { pieces } = *reply => Ok(pieces),
         _ => Err(Failure::unexpected()),
     }
 }
 
 async fn ask_here(store: &Handle, request: BlobRequest) -> Result<BlobReply> {
     loop {
-        match store.ask(AnyRequest::Blob(Box::new(request.clone()))).await {
-            Ok(AnyReply::Blob(reply)) => return Ok(*reply),
+        match store.ask(Request::Blob(Box::new(request.clone()))).await {
+            Ok(Reply::Blob(reply)) => return Ok(*reply),
             Ok(_) => return Err(Failure::unexpected()),
             Err(failure) if failure.is(RefusalKind::Overloaded) => {
                 store.shared.sleep(FETCH_RETRY_MS).await

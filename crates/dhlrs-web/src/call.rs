@@ -3,7 +3,7 @@
 use dhlrs_json::document::{Action, by_places};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
-use dhlrs_wire::{AnyReply, AnyRequest, DraftsRequest, RefusalKind};
+use dhlrs_wire::{DraftsRequest, RefusalKind, Reply, Request};
 use serde::Deserialize;
 
 use crate::failure::{Failure, Result};
@@ -156,10 +156,10 @@ async fn welcome(shared: &Shared, seeds: &[[u8; 32]]) -> Result<Instruction> {
         [seed, old, ..] => AdminRequest::enrol_again(&signer(seed), &signer(old), &key),
     };
     match shared
-        .ask_base(None, AnyRequest::Admin(Box::new(request)))
+        .ask_base(None, Request::Admin(Box::new(request)))
         .await?
     {
-        AnyReply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
+        Reply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
             Ok(Instruction::answer(welcome_json(welcome)))
         }
         _ => Err(Failure::unexpected()),

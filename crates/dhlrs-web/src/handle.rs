@@ -12,7 +12,7 @@ use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Selection, View, WriteOutcome, views,
+    Page, Read, ReadRow, ReadTree, Reply, Request, Selection, View, WriteOutcome, views,
 };
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -91,8 +91,8 @@ impl Shared {
         &self,
         node: NodeName,
         store: Option<StoreName>,
-        request: AnyRequest,
-    ) -> Result<AnyReply> {
+        request: Request,
+    ) -> Result<Reply> {
         let call = self.begin(|call| Input::Request {
             call,
             node,
@@ -108,8 +108,8 @@ impl Shared {
     pub(crate) async fn ask_base(
         &self,
         store: Option<StoreName>,
-        request: AnyRequest,
-    ) -> Result<AnyReply> {
+        request: Request,
+    ) -> Result<Reply> {
         let node = self
             .until(|process| Some(process.base.as_ref()?.name.clone()))
             .await;
@@ -215,7 +215,7 @@ impl Handle {
             .await
     }
 
-    pub(crate) async fn ask(&self, request: AnyRequest) -> Result<AnyReply> {
+    pub(crate) async fn ask(&self, request: Request) -> Result<Reply> {
         self.shared
             .ask(
                 self.address.node().clone(),
@@ -236,7 +236,7 @@ impl Handle {
         });
         self.shared
             .until(|process| match process.answers.remove(&call) {
-                Some(Ok(AnyReply::Written(written))) => Some(Ok(written)),
+                Some(Ok(Reply::Written(written))) => Some(Ok(written)),
                 Some(other) => Some(Err(
                     other.map_or_else(Failure::from, |_| Failure::unexpected())
                 )),
@@ -246,8 +246,8 @@ impl Handle {
     }
 
     pub(crate) async fn read(&self, read: Read) -> Result<Page> {
-        match self.ask(AnyRequest::Read(Box::new(read))).await? {
-            AnyReply::Page(first) => self.completed(*first).await,
+        match self.ask(Request::Read(Box::new(read))).await? {
+            Reply::Page(first) => self.completed(*first).await,
             _ => Err(Failure::unexpected()),
         }
     }
@@ -255,7 +255,7 @@ impl Handle {
     /// Extends the page with the rows of all later pages.
     pub(crate) async fn completed(&self, mut page: Page) -> Result<Page> {
         while let Some(cursor) = page.next {
-            let AnyReply::Page(mut next) = self.ask(AnyRequest::NextPage(cursor)).await? else {
+            let Reply::Page(mut next) = self.ask(Request::NextPage(cursor)).await? else {
                 return Err(Failure::unexpected());
             };
             page.rows.append(&mut next.rows);

@@ -2,14 +2,14 @@
 
 use dhlrs_engine::CallId;
 use dhlrs_engine::Input;
-use dhlrs_wire::{AnyRequest, LiveSearch, Search};
+use dhlrs_wire::{LiveSearch, Request, Search};
 
 use crate::failure::Result;
 use crate::handle::{Handle, TIMEOUT_MS};
 use crate::instruction::Instruction;
 
 /// Returns the request for the next result of a live query. The first call with a name begins the query.
-pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Result<AnyRequest> {
+pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Result<Request> {
     let shared = &store.shared;
     let live = |call: CallId| {
         Box::new(LiveSearch {
@@ -18,7 +18,7 @@ pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Resul
         })
     };
     if let Some(call) = shared.with(|process| process.followed.get(name).copied()) {
-        return Ok(AnyRequest::SearchAgain(live(call)));
+        return Ok(Request::SearchAgain(live(call)));
     }
     let call = shared.begin(|call| Input::WatchSearch {
         call,
@@ -32,7 +32,7 @@ pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Resul
         .until(|process| process.answers.remove(&call))
         .await?;
     shared.with(|process| process.followed.insert(name.to_owned(), call));
-    Ok(AnyRequest::SearchAgain(live(call)))
+    Ok(Request::SearchAgain(live(call)))
 }
 
 /// Stops a live query. Its other followers are notified to search again, which restarts the query.

@@ -10,7 +10,7 @@ use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_feed::FeedId;
 use dhlrs_link::{EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
-use dhlrs_wire::{AnyAnswer, BlobRequest, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{Answer, BlobRequest, Refusal, RefusalKind, Revision};
 use uuid::{Builder, Uuid};
 
 use crate::failure::{Failure, Result};
@@ -22,7 +22,7 @@ pub(crate) struct Process {
     pub(crate) engine: Engine,
     pub(crate) now: Time,
     pub(crate) instructions: VecDeque<Instruction>,
-    pub(crate) answers: BTreeMap<CallId, AnyAnswer>,
+    pub(crate) answers: BTreeMap<CallId, Answer>,
     /// The stream of each live query, keyed by query name.
     pub(crate) followed: BTreeMap<String, CallId>,
     /// The results of finished database jobs, keyed by job id.

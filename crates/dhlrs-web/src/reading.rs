@@ -13,8 +13,8 @@ use dhlrs_json::{
 };
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest,
-    Read, ReadRow, ReadTree, RefusalKind, Search, Searched, Selection, Token, View, views,
+    Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, Read, ReadRow,
+    ReadTree, RefusalKind, Reply, Request, Search, Searched, Selection, Token, View, views,
 };
 use serde_json::json;
 
@@ -192,10 +192,7 @@ impl Reader<'_> {
                 before,
                 limit: (limit - rows.len()).min(HISTORY_ROWS_MAX) as u16,
             };
-            let AnyReply::History(page) = self
-                .store
-                .ask(AnyRequest::History(Box::new(request)))
-                .await?
+            let Reply::History(page) = self.store.ask(Request::History(Box::new(request))).await?
             else {
                 return Err(Failure::unexpected());
             };
@@ -253,10 +250,10 @@ impl Reader<'_> {
         loop {
             match self
                 .store
-                .ask(AnyRequest::Drafts(DraftsRequest::List { after }))
+                .ask(Request::Drafts(DraftsRequest::List { after }))
                 .await?
             {
-                AnyReply::Drafts(ref drafts) if let Drafts::List { rows, next } = &**drafts => {
+                Reply::Drafts(ref drafts) if let Drafts::List { rows, next } = &**drafts => {
                     all.extend(rows.iter().map(draft_json));
                     after = *next;
                 }
@@ -323,11 +320,11 @@ impl Reader<'_> {
         };
         let has_more = ask_for_more(&mut search);
         let request = match call.follow.as_str() {
-            "" => AnyRequest::Search(Box::new(search)),
+            "" => Request::Search(Box::new(search)),
             name => live_queries::request(self.store, name, search).await?,
         };
         match self.store.ask(request).await? {
-            AnyReply::Searched(mut searched) => {
+            Reply::Searched(mut searched) => {
                 let more = has_more(&mut searched);
                 searched.page = self.store.completed(searched.page).await?;
                 Ok((*searched, more))

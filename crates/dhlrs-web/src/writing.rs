@@ -8,9 +8,7 @@ use dhlrs_json::document::{
 };
 use dhlrs_json::{amount_from_json, check_edit};
 use dhlrs_path::Path;
-use dhlrs_wire::{
-    AnyReply, AnyRequest, Drafts, DraftsRequest, Extra, Once, RefusalKind, WriteOutcome,
-};
+use dhlrs_wire::{Drafts, DraftsRequest, Extra, Once, RefusalKind, Reply, Request, WriteOutcome};
 use serde_json::value::RawValue;
 
 use crate::call::Call;
@@ -101,7 +99,7 @@ impl Writer<'_> {
 
     /// Applies or drops the drafts.
     pub(crate) async fn decide(self, request: DraftsRequest) -> Result<Instruction> {
-        if let AnyReply::Drafts(drafts) = self.store.ask(AnyRequest::Drafts(request)).await?
+        if let Reply::Drafts(drafts) = self.store.ask(Request::Drafts(request)).await?
             && let Drafts::Applied(applied) = *drafts
             && let Some(refusal) = applied.first_left_out.into_iter().next()
         {

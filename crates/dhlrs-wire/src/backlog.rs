@@ -34,7 +34,7 @@ pub struct BacklogReport {
     pub is_repairing: bool,
 }
 
-/// The action of an [`AnyRequest::Backlogs`](crate::AnyRequest::Backlogs).
+/// The action of an [`Request::Backlogs`](crate::Request::Backlogs).
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BacklogAction {

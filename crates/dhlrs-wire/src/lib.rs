@@ -115,5 +115,3 @@ pub use status::{
 };
 pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
-
-pub use {reply::Answer as AnyAnswer, reply::Reply as AnyReply, request::Request as AnyRequest};

@@ -8,7 +8,7 @@ use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_store::RESTORED_WITH_REACTIONS;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{
-    AnyRequest, BlobRequest, ControlRequest, ReadTree, Refusal, RefusalKind, RequestEffect,
+    BlobRequest, ControlRequest, ReadTree, Refusal, RefusalKind, Request, RequestEffect,
     RequestTarget, WriteOrigin, WritePurpose, views,
 };
 
@@ -41,7 +41,7 @@ impl Limit {
     /// Checks that the key may make a request. The error completes the sentence "The key may not".
     pub(crate) fn check(
         &self,
-        request: &AnyRequest,
+        request: &Request,
         store: Option<&StoreName>,
         ends_here: bool,
     ) -> Result<(), String> {
@@ -55,14 +55,14 @@ impl Limit {
             );
         };
         let right = match facts.effect {
-            RequestEffect::Reads if *request != AnyRequest::Checkpoint => Right::Read,
+            RequestEffect::Reads if *request != Request::Checkpoint => Right::Read,
             _ => Right::Write,
         };
         let scope = self.principal.scope(right, ends_here);
         scope.check(store, &facts.paths())?;
         match request {
-            AnyRequest::Drain { .. } => Err("drain a member".to_owned()),
-            AnyRequest::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::shows_sources(name.as_str())) => {
+            Request::Drain { .. } => Err("drain a member".to_owned()),
+            Request::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::shows_sources(name.as_str())) => {
                 require(
                     scope.has_all_stores(),
                     "read all stores, which is required because this answer can show data from any of them",
@@ -78,14 +78,14 @@ impl Limit {
     /// The error completes the sentence "The key may not".
     pub(crate) fn check_reasons<'a>(
         &self,
-        request: &mut AnyRequest,
+        request: &mut Request,
         store: &StoreName,
         ends_here: bool,
         rule_stores: impl Iterator<Item = &'a StoreName>,
     ) -> Result<(), &'static str> {
         let intents = match request {
-            AnyRequest::Write(intent) => std::slice::from_mut(&mut **intent),
-            AnyRequest::Writes(intents) => intents,
+            Request::Write(intent) => std::slice::from_mut(&mut **intent),
+            Request::Writes(intents) => intents,
             _ => return Ok(()),
         };
         let mut skipping = intents
@@ -122,23 +122,23 @@ impl Limit {
     pub(crate) fn check_delivery(
         &self,
         peer: &Peer,
-        request: &AnyRequest,
+        request: &Request,
         store: Option<&StoreName>,
     ) -> Result<(), Refusal> {
         let has_store = store.is_some_and(|store| self.has_store(Right::Read, store));
         let is_for_any_copy = match request {
             // A download asks every node whether it has the blob, so a missing right is reported as a missing blob.
-            AnyRequest::Blob(blob) if matches!(**blob, BlobRequest::Find(_)) && !has_store => {
+            Request::Blob(blob) if matches!(**blob, BlobRequest::Find(_)) && !has_store => {
                 return Err(Refusal::new(
                     RefusalKind::NoBlob,
                     format!("{} has no right to this store", peer.name),
                 ));
             }
-            AnyRequest::Blob(_) => request.facts().effect == RequestEffect::Reads,
-            AnyRequest::Control(control) => matches!(**control, ControlRequest::Show { .. }),
-            AnyRequest::Feeds { .. }
-            | AnyRequest::MarkCheckpoint { .. }
-            | AnyRequest::SignedAttributions(_) => true,
+            Request::Blob(_) => request.facts().effect == RequestEffect::Reads,
+            Request::Control(control) => matches!(**control, ControlRequest::Show { .. }),
+            Request::Feeds { .. }
+            | Request::MarkCheckpoint { .. }
+            | Request::SignedAttributions(_) => true,
             _ => false,
         };
         if self.has_name(&peer.name) || is_for_any_copy && has_store {

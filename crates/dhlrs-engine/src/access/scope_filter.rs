@@ -8,8 +8,7 @@ use dhlrs_link::Peer;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::access::{AccessScope, Right};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Delivery, Problems, Refusal, RefusalKind, Status, WatchedChange,
-    WriteOutcome,
+    Answer, Delivery, Problems, Refusal, RefusalKind, Reply, Status, WatchedChange, WriteOutcome,
 };
 
 use super::Limit;
@@ -24,7 +23,7 @@ pub(crate) struct Sight {
 }
 
 impl Sight {
-    pub(crate) fn answer(&self, peer: &Peer, answer: &mut AnyAnswer) {
+    pub(crate) fn answer(&self, peer: &Peer, answer: &mut Answer) {
         match (answer, &self.store) {
             (Ok(reply), _) => self.reply(peer, reply),
             // The refusal's message would reveal the names of the other stores.
@@ -46,60 +45,58 @@ impl Sight {
         }
     }
 
-    fn reply(&self, peer: &Peer, reply: &mut AnyReply) {
+    fn reply(&self, peer: &Peer, reply: &mut Reply) {
         // To detect a cycle, a mirror needs only the mirror addresses on its own node.
         let keep_mirrors = |mirrors: &mut Vec<String>| {
             mirrors
                 .retain(|mirror| self.sees_all() || mirror.starts_with(&format!("{}/", peer.name)))
         };
         match reply {
-            AnyReply::Status(status) => self.status(peer, status),
+            Reply::Status(status) => self.status(peer, status),
 
-            AnyReply::Backlogs(backlogs) => backlogs.retain(|_| self.sees_all()),
+            Reply::Backlogs(backlogs) => backlogs.retain(|_| self.sees_all()),
 
-            AnyReply::Names(names) => {
-                names.retain(|name| self.sees_nodes() || name.key == peer.key)
-            }
-            AnyReply::Roster(rows) => rows.retain(|row| {
+            Reply::Names(names) => names.retain(|name| self.sees_nodes() || name.key == peer.key),
+            Reply::Roster(rows) => rows.retain(|row| {
                 self.sees_store(row.store.as_str()) && (self.sees_nodes() || row.key == peer.key)
             }),
-            AnyReply::Feeds(feeds) => feeds
+            Reply::Feeds(feeds) => feeds
                 .peers
                 .retain(|other| self.sees_nodes() || other.key == peer.key),
-            AnyReply::Changes(changes) => keep_mirrors(&mut changes.mirrors),
-            AnyReply::NoChangesYet { mirrors, why, .. } => {
+            Reply::Changes(changes) => keep_mirrors(&mut changes.mirrors),
+            Reply::NoChangesYet { mirrors, why, .. } => {
                 keep_mirrors(mirrors);
                 if !self.sees_all() {
                     "the source is not ready: its node's status has the reason".clone_into(why);
                 }
             }
-            AnyReply::Written(outcome) => self.outcome(outcome),
-            AnyReply::Outcomes(outcomes) => {
+            Reply::Written(outcome) => self.outcome(outcome),
+            Reply::Outcomes(outcomes) => {
                 for outcome in outcomes.iter_mut().flatten() {
                     self.outcome(outcome);
                 }
             }
             // These replies contain only the paths that were requested.
-            AnyReply::Admin(_)
-            | AnyReply::Attributions(_)
-            | AnyReply::Blob(_)
-            | AnyReply::ChangesPage(_)
-            | AnyReply::Control(_)
-            | AnyReply::Done
-            | AnyReply::Drafts(_)
-            | AnyReply::History(_)
-            | AnyReply::IsResolved(_)
-            | AnyReply::IsReplica(_)
-            | AnyReply::Gap(_)
-            | AnyReply::ChangeLog(_)
-            | AnyReply::SignedAttributions(_)
-            | AnyReply::Page(_)
-            | AnyReply::PrunedBlobs(_)
-            | AnyReply::Searched(_)
-            | AnyReply::TimeToLive(_)
-            | AnyReply::ExpiringPaths(_)
-            | AnyReply::Session { .. }
-            | AnyReply::Watching { .. } => {}
+            Reply::Admin(_)
+            | Reply::Attributions(_)
+            | Reply::Blob(_)
+            | Reply::ChangesPage(_)
+            | Reply::Control(_)
+            | Reply::Done
+            | Reply::Drafts(_)
+            | Reply::History(_)
+            | Reply::IsResolved(_)
+            | Reply::IsReplica(_)
+            | Reply::Gap(_)
+            | Reply::ChangeLog(_)
+            | Reply::SignedAttributions(_)
+            | Reply::Page(_)
+            | Reply::PrunedBlobs(_)
+            | Reply::Searched(_)
+            | Reply::TimeToLive(_)
+            | Reply::ExpiringPaths(_)
+            | Reply::Session { .. }
+            | Reply::Watching { .. } => {}
         }
     }
 

@@ -2,7 +2,7 @@
 
 use dhlrs_path::StoreName;
 use dhlrs_store::Store;
-use dhlrs_wire::{AnyReply, PrunedBlobs, Refusal, RefusalKind};
+use dhlrs_wire::{PrunedBlobs, Refusal, RefusalKind, Reply};
 
 use crate::blobs::Blobs;
 use crate::port::Output;
@@ -44,7 +44,7 @@ impl Blobs {
         result: Result<PrunedBlobs, Refusal>,
     ) {
         if let Some(id) = self.pruning.take_if(|id| *id == job) {
-            router.complete(id, result.map(AnyReply::PrunedBlobs));
+            router.complete(id, result.map(Reply::PrunedBlobs));
         }
     }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Intent, Refusal, RefusalKind, Reply, Request};
 
 use entry::{Entry, leaves_counter_unused};
 
@@ -47,7 +47,7 @@ pub(crate) struct OwnWrite {
     pub(crate) principal: Option<Arc<Principal>>,
 }
 
-impl From<OwnWrite> for AnyRequest {
+impl From<OwnWrite> for Request {
     fn from(write: OwnWrite) -> Self {
         Self::write(write.intent)
     }
@@ -58,13 +58,13 @@ impl From<OwnWrite> for AnyRequest {
 pub(crate) enum Effect {
     Send {
         attempt: Attempt,
-        request: AnyRequest,
+        request: Request,
         principal: Option<Arc<Principal>>,
         timeout_ms: u64,
     },
     Answer {
         caller: Origin,
-        result: AnyAnswer,
+        result: Answer,
     },
 }
 
@@ -202,7 +202,7 @@ impl Outbox {
         &mut self,
         now: Time,
         attempt: &Attempt,
-        result: AnyAnswer,
+        result: Answer,
         effects: &mut Vec<Effect>,
     ) {
         let Some(session) = Self::session_of(&mut self.sessions, attempt) else {
@@ -211,12 +211,12 @@ impl Outbox {
         match (&attempt.kind, result) {
             (AttemptKind::Open, result) => session.opened(now, &attempt.target, result, effects),
             (AttemptKind::Close, _) => {}
-            (&AttemptKind::Writes { count, .. }, Ok(AnyReply::Outcomes(outcomes)))
+            (&AttemptKind::Writes { count, .. }, Ok(Reply::Outcomes(outcomes)))
                 if outcomes.len() == count =>
             {
                 let results = outcomes
                     .into_iter()
-                    .map(|outcome| outcome.map(AnyReply::Written));
+                    .map(|outcome| outcome.map(Reply::Written));
                 self.written(now, attempt, results, effects);
             }
             (
@@ -259,7 +259,7 @@ impl Outbox {
         &mut self,
         now: Time,
         attempt: &Attempt,
-        results: impl IntoIterator<Item = AnyAnswer>,
+        results: impl IntoIterator<Item = Answer>,
         effects: &mut Vec<Effect>,
     ) {
         let (Some(session), &AttemptKind::Writes { first, .. }) =
@@ -372,7 +372,7 @@ impl Outbox {
             effects.push(Effect::Send {
                 principal: None,
                 attempt: session.attempt(target, AttemptKind::Close),
-                request: AnyRequest::CloseSession { session: id },
+                request: Request::CloseSession { session: id },
                 timeout_ms: ATTEMPT_TIMEOUT_MS,
             });
         }
@@ -442,7 +442,7 @@ mod tests {
         let Some(Effect::Send { attempt, .. }) = effects.pop() else {
             panic!("a session is opened first");
         };
-        let opened = Ok(AnyReply::Session { session: [1; 16] });
+        let opened = Ok(Reply::Session { session: [1; 16] });
         outbox.answered(at(10), &attempt, opened, &mut effects);
         outbox.tick(at(1_000), &mut effects);
         let now = at(ORPHAN_MS_MAX + 1);

@@ -8,8 +8,7 @@ use dhlrs_path::{Address, DEPTH_MAX, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError, ResolveErrorKind};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Refusal, RefusalKind,
-    Selection, View,
+    Answer, Page, Read, ReadRow, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View,
 };
 
 use crate::requests::Router;
@@ -77,7 +76,7 @@ impl RemoteReads {
             .saturating_sub(router.now.monotonic_ms)
             .max(1);
         let origin = Requester::Resolver { store, flight };
-        let request = AnyRequest::Read(Box::new(read));
+        let request = Request::Read(Box::new(read));
         router.request(origin, &target, request, timeout_ms);
     }
 
@@ -92,14 +91,14 @@ impl RemoteReads {
         router: &mut Router<'_>,
         store: &StoreName,
         flight: FlightId,
-        result: AnyAnswer,
+        result: Answer,
     ) {
         let key = (store.clone(), flight);
         let Some(mut reading) = self.reads.remove(&key) else {
             return;
         };
         let next = match result {
-            Ok(AnyReply::Page(page)) => {
+            Ok(Reply::Page(page)) => {
                 let Page { rows, next, .. } = *page;
                 if rows.is_empty() && next.is_some() {
                     // An endless series of empty pages would keep this process busy until the deadline.
@@ -129,7 +128,7 @@ impl RemoteReads {
                     store: store.clone(),
                     flight,
                 };
-                let request = AnyRequest::NextPage(cursor);
+                let request = Request::NextPage(cursor);
                 router.request(origin, &target, request, timeout_ms);
             }
             Some(_) => {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, Delivery, LiveSearch, Refusal, RefusalKind, Revision, Watch,
+    Answer, Delivery, LiveSearch, Refusal, RefusalKind, Reply, Request, Revision, Watch,
 };
 
 use crate::port::{CallId, Output};
@@ -54,7 +54,7 @@ impl Watches {
         (watch, ends_if_away): (Watch, bool),
         timeout_ms: u64,
     ) {
-        let request = AnyRequest::Watch(Box::new(watch.clone()));
+        let request = Request::Watch(Box::new(watch.clone()));
         let stream = Stream::new(target, watch, ends_if_away);
         self.open(router, call, stream, request, timeout_ms);
     }
@@ -67,7 +67,7 @@ impl Watches {
         (live, ends_if_away): (Box<LiveSearch>, bool),
         timeout_ms: u64,
     ) {
-        let request = AnyRequest::WatchSearch(live.clone());
+        let request = Request::WatchSearch(live.clone());
         let stream = Stream::of_search(target, live, ends_if_away);
         self.open(router, call, stream, request, timeout_ms);
     }
@@ -77,7 +77,7 @@ impl Watches {
         router: &mut Router<'_>,
         call: CallId,
         stream: Stream,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) {
         let resumes = false;
@@ -90,16 +90,16 @@ impl Watches {
         self.streams.insert(call, stream);
     }
 
-    pub(crate) fn answered(&mut self, router: &mut Router<'_>, call: CallId, result: AnyAnswer) {
+    pub(crate) fn answered(&mut self, router: &mut Router<'_>, call: CallId, result: Answer) {
         let Some(stream) = self.streams.get_mut(&call) else {
             return;
         };
         let begins = stream.next.is_none();
-        if !matches!(result, Ok(AnyReply::Watching { .. })) {
+        if !matches!(result, Ok(Reply::Watching { .. })) {
             self.paused.insert(call);
         }
         match result {
-            Ok(AnyReply::Watching { from, node }) => {
+            Ok(Reply::Watching { from, node }) => {
                 stream.retry_delay.reset();
                 stream.was_too_slow = false;
                 stream.watch.node = node;
@@ -111,7 +111,7 @@ impl Watches {
                             .or_default()
                             .insert(call);
                     }
-                    let result = Ok(AnyReply::Watching { from, node });
+                    let result = Ok(Reply::Watching { from, node });
                     router.out.push(Output::Answer { call, result });
                 } else if stream.live.is_some() {
                     let delivery = LiveSearch::NOTICE;
@@ -258,8 +258,8 @@ impl Watches {
                     call,
                     resumes: stream.next.is_some(),
                 };
-                let watch = AnyRequest::Watch(Box::new(stream.resume()));
-                let request = stream.live.clone().map_or(watch, AnyRequest::WatchSearch);
+                let watch = Request::Watch(Box::new(stream.resume()));
+                let request = stream.live.clone().map_or(watch, Request::WatchSearch);
                 router.request(requester, &stream.target, request, RESUME_TIMEOUT_MS);
             }
             stream.retry_at_ms.is_some()

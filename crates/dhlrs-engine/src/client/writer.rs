@@ -3,7 +3,7 @@
 use dhlrs_bag::{MsgId, SubscriberId};
 use dhlrs_clock::{HybridClock, Time};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyAnswer, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Refusal, RefusalKind};
 
 use crate::client::outbox::{Effect, Outbox, OwnWrite};
 use crate::port::{CallId, Turn, Write};
@@ -85,12 +85,7 @@ impl Writer {
         self.with_outbox(router, Outbox::send_gathered);
     }
 
-    pub(crate) fn answered(
-        &mut self,
-        router: &mut Router<'_>,
-        attempt: &Attempt,
-        answer: AnyAnswer,
-    ) {
+    pub(crate) fn answered(&mut self, router: &mut Router<'_>, attempt: &Attempt, answer: Answer) {
         self.with_outbox(router, |outbox, now, effects| {
             outbox.answered(now, attempt, answer, effects)
         });

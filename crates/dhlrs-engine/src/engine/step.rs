@@ -4,7 +4,7 @@ use dhlrs_link::LinkInput;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::StrongInput;
-use dhlrs_wire::{AnyReply, AnyRequest, Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalKind, Reply, Request};
 
 use crate::blobs::Blobs;
 use crate::client::remote_reads::RemoteReads;
@@ -53,7 +53,7 @@ impl Step<'_> {
         match input {
             Input::Access(list) => router.peers.set_access(now, list, router.out),
             Input::Administered { id, result } => {
-                router.complete(id, result.map(|reply| AnyReply::Admin(Box::new(reply))))
+                router.complete(id, result.map(|reply| Reply::Admin(Box::new(reply))))
             }
             Input::Link(input) => self.link_input(input),
             Input::Advanced { link } => router.peers.with_links(router.out, |links, outputs| {
@@ -205,16 +205,16 @@ impl Step<'_> {
     }
 
     /// Executes a request that no store answers.
-    fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: AnyRequest) {
+    fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: Request) {
         let answer = match request {
-            AnyRequest::Status { is_detailed } => {
-                Ok(AnyReply::Status(Box::new(self.status(is_detailed))))
+            Request::Status { is_detailed } => {
+                Ok(Reply::Status(Box::new(self.status(is_detailed))))
             }
-            AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
-            AnyRequest::Roster(store) => Ok(AnyReply::Roster(
+            Request::Names { keys } => Ok(Reply::Names(self.replication.names.of_keys(keys))),
+            Request::Roster(store) => Ok(Reply::Roster(
                 self.replication.known_replicas(&self.router, &store),
             )),
-            AnyRequest::Admin(request) => {
+            Request::Admin(request) => {
                 let caller = match self
                     .router
                     .requests
@@ -231,49 +231,49 @@ impl Step<'_> {
                     request,
                 });
             }
-            AnyRequest::Blob(request) if let Some(store) = &store => {
+            Request::Blob(request) if let Some(store) = &store => {
                 return self
                     .blobs
                     .request(&mut self.router, id, source, store.clone(), *request);
             }
-            AnyRequest::PruneBlobs { dry_run } if let Some(store) = &store => {
+            Request::PruneBlobs { dry_run } if let Some(store) = &store => {
                 return self
                     .blobs
                     .prune(&mut self.router, id, store.clone(), dry_run);
             }
-            AnyRequest::Blob(_)
-            | AnyRequest::PruneBlobs { .. }
-            | AnyRequest::OpenSession
-            | AnyRequest::CloseSession { .. }
-            | AnyRequest::Write(_)
-            | AnyRequest::Writes(_)
-            | AnyRequest::Lock(_)
-            | AnyRequest::Read(_)
-            | AnyRequest::NextPage(_)
-            | AnyRequest::EndRead { .. }
-            | AnyRequest::Refresh { .. }
-            | AnyRequest::Watch(_)
-            | AnyRequest::Changes { .. }
-            | AnyRequest::NextChanges(_)
-            | AnyRequest::Feeds { .. }
-            | AnyRequest::Drafts(_)
-            | AnyRequest::History(_)
-            | AnyRequest::Attributions(_)
-            | AnyRequest::Checkpoint
-            | AnyRequest::IsReplica
-            | AnyRequest::Gap(_)
-            | AnyRequest::ChangeLog(_)
-            | AnyRequest::SignedAttributions(_)
-            | AnyRequest::IsResolved { .. }
-            | AnyRequest::Search(_)
-            | AnyRequest::WatchSearch(_)
-            | AnyRequest::SearchAgain(_)
-            | AnyRequest::TimeToLive { .. }
-            | AnyRequest::ExpiringPaths { .. }
-            | AnyRequest::Drain { .. }
-            | AnyRequest::Backlogs { .. }
-            | AnyRequest::Control(_)
-            | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
+            Request::Blob(_)
+            | Request::PruneBlobs { .. }
+            | Request::OpenSession
+            | Request::CloseSession { .. }
+            | Request::Write(_)
+            | Request::Writes(_)
+            | Request::Lock(_)
+            | Request::Read(_)
+            | Request::NextPage(_)
+            | Request::EndRead { .. }
+            | Request::Refresh { .. }
+            | Request::Watch(_)
+            | Request::Changes { .. }
+            | Request::NextChanges(_)
+            | Request::Feeds { .. }
+            | Request::Drafts(_)
+            | Request::History(_)
+            | Request::Attributions(_)
+            | Request::Checkpoint
+            | Request::IsReplica
+            | Request::Gap(_)
+            | Request::ChangeLog(_)
+            | Request::SignedAttributions(_)
+            | Request::IsResolved { .. }
+            | Request::Search(_)
+            | Request::WatchSearch(_)
+            | Request::SearchAgain(_)
+            | Request::TimeToLive { .. }
+            | Request::ExpiringPaths { .. }
+            | Request::Drain { .. }
+            | Request::Backlogs { .. }
+            | Request::Control(_)
+            | Request::MarkCheckpoint { .. } => Err(Refusal::new(
                 RefusalKind::Invalid,
                 "the request does not specify a store",
             )),

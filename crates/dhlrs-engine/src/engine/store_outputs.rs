@@ -3,7 +3,7 @@
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::ErrandId;
 use dhlrs_store::Output as StoreOutput;
-use dhlrs_wire::AnyRequest;
+use dhlrs_wire::Request;
 
 use crate::client::reactions::{REACTION_TIMEOUT_MS, react};
 use crate::client::remote_reads::REMOTE_RESOLVER;
@@ -116,12 +116,12 @@ impl Step<'_> {
         store: StoreName,
         errand: ErrandId,
         target: &StoreAddress,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) {
         let topic = self.replication.topics.named(&store, target.node());
         let origin = Origin::Store { store, errand };
-        let (Some(link), &AnyRequest::MarkCheckpoint { mark, piece }) = (topic, &request) else {
+        let (Some(link), &Request::MarkCheckpoint { mark, piece }) = (topic, &request) else {
             return self.router.request(origin, target, request, timeout_ms);
         };
         let id = self.router.await_topic(origin, timeout_ms);

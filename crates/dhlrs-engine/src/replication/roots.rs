@@ -7,7 +7,7 @@ use dhlrs_link::Peer;
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ControlRequest, Problem, ProblemKind};
+use dhlrs_wire::{Answer, ControlRequest, Problem, ProblemKind, Reply, Request};
 
 use crate::replication::Replication;
 use crate::requests::Router;
@@ -37,7 +37,7 @@ impl Replication {
             if StoreId::new(name.as_str(), None).as_bytes() == id {
                 self.note_root(router, &theirs, None);
             } else if may_ask {
-                let request = AnyRequest::Control(Box::new(ControlRequest::Show { after: None }));
+                let request = Request::Control(Box::new(ControlRequest::Show { after: None }));
                 let origin = Requester::Root(theirs.clone());
                 router.request(origin, &theirs, request, ROOT_TIMEOUT_MS);
             }
@@ -50,9 +50,9 @@ impl Replication {
         &mut self,
         router: &mut Router<'_>,
         theirs: &StoreAddress,
-        result: AnyAnswer,
+        result: Answer,
     ) {
-        if let Ok(AnyReply::Control(status)) = result {
+        if let Ok(Reply::Control(status)) = result {
             self.note_root(router, theirs, Some(status.standing.root));
         }
     }

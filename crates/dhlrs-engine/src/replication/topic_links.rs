@@ -7,7 +7,7 @@ use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::{Gossip, Neighbour};
-use dhlrs_wire::AnyAnswer;
+use dhlrs_wire::Answer;
 
 use crate::requests::Router;
 
@@ -18,7 +18,7 @@ pub(crate) struct TopicLinks {
     /// Gossip since the last input, with the store that gets it.
     gossip: Vec<(StoreName, Gossip)>,
     /// Answers since the last input, each with its request number.
-    answers: Vec<(u64, AnyAnswer)>,
+    answers: Vec<(u64, Answer)>,
 }
 
 impl TopicLinks {
@@ -46,7 +46,7 @@ impl TopicLinks {
         }
     }
 
-    pub(crate) fn answer(&mut self, id: u64, answer: AnyAnswer) {
+    pub(crate) fn answer(&mut self, id: u64, answer: Answer) {
         self.answers.push((id, answer));
     }
 

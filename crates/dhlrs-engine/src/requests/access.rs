@@ -2,7 +2,7 @@
 
 use dhlrs_link::Peer;
 use dhlrs_wire::access::{Right, writable_paths};
-use dhlrs_wire::{AnyRequest, HOPS_MAX, Refusal, RefusalKind, RequestEffect};
+use dhlrs_wire::{HOPS_MAX, Refusal, RefusalKind, Request, RequestEffect};
 
 use crate::requests::origin::Origin;
 use crate::requests::{NewRequest, Router};
@@ -24,7 +24,7 @@ impl Router<'_> {
                 format!("at {}, the key {} may not {what}", self.node(), peer.key),
             )
         };
-        if let AnyRequest::Admin(admin) = &request.body {
+        if let Request::Admin(admin) = &request.body {
             let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
             return match ends_here && (request.is_of_admin || is_own_enrolment) {
                 true => Ok(()),

@@ -6,7 +6,7 @@ use dhlrs_link::Peer;
 use dhlrs_path::StoreName;
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::RequestId;
-use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, Message, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Delivery, Message, Refusal, RefusalKind, Reply};
 
 use crate::peers::lane::PieceOf;
 use crate::peers::send_queue::stream_end;
@@ -17,7 +17,7 @@ use crate::requests::{Event, Router};
 
 impl Router<'_> {
     /// Completes a request in flight with its answer.
-    pub(crate) fn complete(&mut self, id: u64, answer: AnyAnswer) {
+    pub(crate) fn complete(&mut self, id: u64, answer: Answer) {
         let table = &mut self.requests.pending;
         let Some(pending) = table.get(id).filter(|pending| !pending.streaming) else {
             return;
@@ -32,7 +32,7 @@ impl Router<'_> {
         }
         let origin = pending.origin.clone();
         let is_direct_write = pending.is_write && matches!(origin, Origin::Call(_));
-        if matches!(answer, Ok(AnyReply::Watching { .. })) {
+        if matches!(answer, Ok(Reply::Watching { .. })) {
             table.begin_stream(id);
         } else {
             table.remove(id);
@@ -45,7 +45,7 @@ impl Router<'_> {
     }
 
     /// Passes an answer to the origin of its request.
-    pub(crate) fn answer(&mut self, origin: Origin, mut result: AnyAnswer) {
+    pub(crate) fn answer(&mut self, origin: Origin, mut result: Answer) {
         match origin {
             Origin::Link { peer, id, sight } => {
                 if let Some(sight) = sight {

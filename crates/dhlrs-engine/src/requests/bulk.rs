@@ -7,7 +7,7 @@ use dhlrs_path::StoreName;
 use dhlrs_store::Input;
 use dhlrs_store::{Caller, RequestId};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind, WriteOutcome};
+use dhlrs_wire::{Answer, Intent, Refusal, RefusalKind, Reply, Request, WriteOutcome};
 
 use crate::requests::Router;
 
@@ -49,13 +49,13 @@ impl Router<'_> {
             caller: caller.clone(),
             principal: principal.cloned(),
             timeout_ms,
-            request: AnyRequest::write(intent),
+            request: Request::write(intent),
         });
         self.stores.inputs(self.now, store, inputs);
     }
 
     /// Handles a store's answer to a request, or to one write of a batch.
-    pub(crate) fn store_answered(&mut self, id: u64, result: AnyAnswer) {
+    pub(crate) fn store_answered(&mut self, id: u64, result: Answer) {
         let Some((list_id, outcomes)) = self.requests.pending.outcomes_around(id) else {
             return self.complete(id, result);
         };
@@ -65,7 +65,7 @@ impl Router<'_> {
             return;
         };
         *outcome = Some(result.and_then(|reply| match reply {
-            AnyReply::Written(written) => Ok(written),
+            Reply::Written(written) => Ok(written),
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
                 "the store no longer has the result of a write",
@@ -73,7 +73,7 @@ impl Router<'_> {
         }));
         outcomes.missing -= 1;
         if outcomes.missing == 0 {
-            let reply = AnyReply::Outcomes(outcomes.each.drain(..).flatten().collect());
+            let reply = Reply::Outcomes(outcomes.each.drain(..).flatten().collect());
             self.complete(list_id, Ok(reply));
         }
     }

@@ -3,15 +3,15 @@
 use dhlrs_feed::Capability;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyRequest, ControlRequest};
+use dhlrs_wire::{ControlRequest, Request};
 
 use crate::requests::Router;
 use crate::requests::origin::Origin;
 
 impl Router<'_> {
     /// Returns the line to log if the request succeeds. `None`: the request changes no grant.
-    pub(super) fn decision_line(&self, origin: &Origin, request: &AnyRequest) -> Option<Box<str>> {
-        let AnyRequest::Control(control) = request else {
+    pub(super) fn decision_line(&self, origin: &Origin, request: &Request) -> Option<Box<str>> {
+        let Request::Control(control) = request else {
             return None;
         };
         let decision = match &**control {

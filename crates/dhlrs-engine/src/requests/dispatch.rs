@@ -8,7 +8,7 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
 use dhlrs_wire::{
-    AnyRequest, BlobRequest, ClaimedPrincipal, Message, Refusal, RefusalKind, RequestMessage,
+    BlobRequest, ClaimedPrincipal, Message, Refusal, RefusalKind, Request, RequestMessage,
     RequestTarget,
 };
 
@@ -78,7 +78,8 @@ impl Router<'_> {
     fn pass_on(&mut self, request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
         let facts = request.body.facts();
         // For a part of an attachment, the caller's timeout limits only the time without progress.
-        let is_transfer = matches!(&request.body, AnyRequest::Blob(blob) if !matches!(**blob, BlobRequest::Find(_)));
+        let is_transfer =
+            matches!(&request.body, Request::Blob(blob) if !matches!(**blob, BlobRequest::Find(_)));
         let is_patient = !request.origin.has_deadline() || is_transfer;
         let place = Destination::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
@@ -88,11 +89,11 @@ impl Router<'_> {
             self.requests.probes.begin(self.now, target, peer);
         }
         self.requests.pending.bind(id, binding, is_patient);
-        if let AnyRequest::Lock(_) = request.body {
+        if let Request::Lock(_) = request.body {
             self.requests.pending.note_lock(id);
         }
         let principal = match (&request.body, &request.store) {
-            (AnyRequest::Write(_) | AnyRequest::Writes(_) | AnyRequest::Lock(_), Some(store))
+            (Request::Write(_) | Request::Writes(_) | Request::Lock(_), Some(store))
                 if self.is_member(peer) =>
             {
                 Some(Box::new(ClaimedPrincipal::new(
@@ -145,7 +146,7 @@ impl Router<'_> {
         if let Some(line) = decision {
             self.requests.pending.note_decision(id, line);
         }
-        if let AnyRequest::Writes(intents) = request {
+        if let Request::Writes(intents) = request {
             return self.split_writes(
                 id,
                 name,
@@ -155,13 +156,13 @@ impl Router<'_> {
                 intents,
             );
         }
-        if let AnyRequest::Lock(_) = request {
+        if let Request::Lock(_) = request {
             self.requests.pending.note_lock(id);
         }
-        if let AnyRequest::ChangeLog(_) = request {
+        if let Request::ChangeLog(_) = request {
             self.stores.note_spare_memory(name);
         }
-        if let AnyRequest::Changes { .. } = request {
+        if let Request::Changes { .. } = request {
             self.stores.note_upstream(self.now, name);
         }
         let id = RequestId(id);

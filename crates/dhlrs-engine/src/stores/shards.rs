@@ -7,7 +7,7 @@ use dhlrs_path::{Pattern, StoreName};
 use dhlrs_store::RequestId;
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_store::{Input, Output};
-use dhlrs_wire::{AnyReply, AnyRequest, Note, NoteKind, SEARCH_FIELDS_MAX, Search};
+use dhlrs_wire::{Note, NoteKind, Reply, Request, SEARCH_FIELDS_MAX, Search};
 
 use super::table::Table;
 
@@ -21,12 +21,12 @@ impl ShardNotes {
         let (id, search) = match input {
             Input::Request {
                 id,
-                request: AnyRequest::Search(search),
+                request: Request::Search(search),
                 ..
             } => (id, &**search),
             Input::Request {
                 id,
-                request: AnyRequest::SearchAgain(live),
+                request: Request::SearchAgain(live),
                 ..
             } => (id, &live.search),
             Input::Cancel(id) => return drop(self.0.remove(id)),
@@ -40,7 +40,7 @@ impl ShardNotes {
     pub(super) fn attach(&mut self, output: &mut Output) {
         if let Output::Answer { id, result } = output
             && let Some(note) = self.0.remove(id)
-            && let Ok(AnyReply::Searched(searched)) = result
+            && let Ok(Reply::Searched(searched)) = result
         {
             searched.notes.truncate(SEARCH_FIELDS_MAX - 1);
             searched.notes.push(note);

@@ -7,13 +7,11 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{ChangeKind, Edit};
 use dhlrs_wire::access::AdminRequest;
-use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, Delivery, ProblemKind, ReadTree, RefusalKind, Selection,
-};
+use dhlrs_wire::{Answer, Delivery, ProblemKind, ReadTree, RefusalKind, Reply, Request, Selection};
 use net::{FAR, GATE, GUEST, Net, OTHER, OTHER_NAME, intent, set};
 use requests::{Extent, Need, moved, path, read, watch};
 
-fn refusal(answer: &AnyAnswer) -> Option<RefusalKind> {
+fn refusal(answer: &Answer) -> Option<RefusalKind> {
     answer.as_ref().err().map(|refusal| refusal.kind())
 }
 
@@ -27,7 +25,7 @@ fn try_all(line: &str, may: impl Fn(Need, usize, &str) -> bool) -> Net {
         (FAR, "closed"),
     ] {
         for (need, mut request) in requests::all() {
-            if let AnyRequest::Write(intent) = &mut request {
+            if let Request::Write(intent) = &mut request {
                 intent.msg_id.session = net.session(GUEST, to, store);
             }
             let named = (!matches!(need, Need::AnyLine | Need::Admin)).then_some(store);
@@ -132,7 +130,7 @@ fn an_invitation_has_no_right_and_an_admin_has_all_at_its_neighbour() {
         OTHER,
         GATE,
         None,
-        AnyRequest::Admin(Box::new(AdminRequest::List)),
+        Request::Admin(Box::new(AdminRequest::List)),
     );
     assert_eq!(refusal(&through_an_admin), Some(RefusalKind::Denied));
 }
@@ -159,7 +157,7 @@ fn a_watch_shows_neither_the_other_end_of_a_move_nor_the_bag_around() {
         ] {
             net.write(at, "open", edit);
         }
-        let absent = net.ask(GUEST, at, Some("absent"), AnyRequest::Feeds { after: None });
+        let absent = net.ask(GUEST, at, Some("absent"), Request::Feeds { after: None });
         assert_eq!(refusal(&absent), Some(RefusalKind::NoStore));
         assert!(!net.has_received("SECRET"), "{:?}", net.deliveries);
         let changes = net.deliveries.iter().flat_map(|delivery| match delivery {
@@ -190,7 +188,7 @@ fn the_name_of_another_gives_neither_its_sessions_nor_its_cursors_nor_its_reques
                 set(&format!("top.other.n{label}"), &"SECRET".repeat(20_000)),
             );
         }
-        let Ok(AnyReply::Page(page)) = net.ask(
+        let Ok(Reply::Page(page)) = net.ask(
             OTHER,
             at,
             Some("open"),
@@ -198,13 +196,13 @@ fn the_name_of_another_gives_neither_its_sessions_nor_its_cursors_nor_its_reques
         ) else {
             panic!("no page")
         };
-        let write = AnyRequest::write(intent(
+        let write = Request::write(intent(
             net.session(OTHER, at, "open"),
             set("top.mine.a", "b"),
         ));
         for (request, kind) in [
             (
-                AnyRequest::NextPage(page.next.unwrap()),
+                Request::NextPage(page.next.unwrap()),
                 RefusalKind::SnapshotExpired,
             ),
             (write, RefusalKind::UnknownSession),
@@ -215,8 +213,8 @@ fn the_name_of_another_gives_neither_its_sessions_nor_its_cursors_nor_its_reques
             );
             net.ask(OTHER, at, Some("open"), request).unwrap();
         }
-        let answer = net.ask(at, OTHER, None, AnyRequest::Status { is_detailed: false });
-        assert!(matches!(answer, Ok(AnyReply::Status(status)) if status.key == net::key(OTHER)));
+        let answer = net.ask(at, OTHER, None, Request::Status { is_detailed: false });
+        assert!(matches!(answer, Ok(Reply::Status(status)) if status.key == net::key(OTHER)));
         assert!(!net.has_received("SECRET"));
     }
 }
@@ -231,7 +229,7 @@ fn a_key_gets_requests_only_under_the_name_in_its_line() {
         let mut net = Net::new("guest/main", &format!("{name} write open"));
         for from in [GATE, FAR] {
             assert_eq!(
-                refusal(&net.ask(from, GUEST, None, AnyRequest::Status { is_detailed: false })),
+                refusal(&net.ask(from, GUEST, None, Request::Status { is_detailed: false })),
                 refused
             );
         }
@@ -250,8 +248,8 @@ fn the_events_of_a_reader_are_dropped_and_reported() {
         assert!(net.tree(GUEST, "open", "later").contains("gate"));
         assert_eq!(net.tree(GATE, "open", "new").contains("guest"), is_taken);
         assert_eq!(net.tree(GATE, "closed", "new"), "None");
-        let Ok(AnyReply::Status(report)) =
-            net.ask(GATE, GATE, None, AnyRequest::Status { is_detailed: true })
+        let Ok(Reply::Status(report)) =
+            net.ask(GATE, GATE, None, Request::Status { is_detailed: true })
         else {
             panic!("no report")
         };

@@ -11,7 +11,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::ReplicaAttributions;
-use dhlrs_wire::{AnyReply, AnyRequest, AttributionsWanted, ProblemKind, WANTED_AUTHORS_MAX};
+use dhlrs_wire::{AttributionsWanted, ProblemKind, Reply, Request, WANTED_AUTHORS_MAX};
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -81,7 +81,7 @@ struct Link {
 struct Answer {
     link: u64,
     authors: Vec<PublicKey>,
-    reply: Result<AnyReply, Error>,
+    reply: Result<Reply, Error>,
 }
 
 impl Collector {
@@ -210,7 +210,7 @@ impl Collector {
             } else {
                 (u32::MAX, TIMEOUT)
             };
-            let request = AnyRequest::SignedAttributions(AttributionsWanted {
+            let request = Request::SignedAttributions(AttributionsWanted {
                 authors: authors.iter().map(stored).collect(),
                 bytes_max,
             });
@@ -236,7 +236,7 @@ impl Collector {
         let (shared, store, peer) = (&self.node.shared, self.store.clone(), link.peer.clone());
         link.has_answered = true;
         link.is_in_flight = false;
-        let declines = matches!(answer.reply, Ok(AnyReply::SignedAttributions(None)));
+        let declines = matches!(answer.reply, Ok(Reply::SignedAttributions(None)));
         let had_declined = std::mem::replace(&mut link.has_declined, declines);
         if declines {
             if !had_declined {
@@ -249,7 +249,7 @@ impl Collector {
             };
             return shared.with_engine(stop).await;
         }
-        let Ok(AnyReply::SignedAttributions(Some(received))) = answer.reply else {
+        let Ok(Reply::SignedAttributions(Some(received))) = answer.reply else {
             return Ok(());
         };
         if received.is_empty() {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use dhlrs_engine::ANY;
-use dhlrs_wire::{AnyRequest, RefusalKind};
+use dhlrs_wire::{RefusalKind, Request};
 use tokio::time::{Instant, sleep};
 
 use crate::api::store_handle::StoreHandle;
@@ -28,7 +28,7 @@ impl StoreHandle {
     /// `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn drain(&self, is_wanted: bool, timeout: Duration) -> Result<(), Error> {
-        self.ask(AnyRequest::Drain { is_wanted }, timeout)
+        self.ask(Request::Drain { is_wanted }, timeout)
             .await
             .map(drop)
     }

@@ -1,6 +1,6 @@
 //! The backlogs of forwards and publications, and the repair of their gaps.
 
-use dhlrs_wire::{AnyReply, AnyRequest, BacklogAction, BacklogReport};
+use dhlrs_wire::{BacklogAction, BacklogReport, Reply, Request};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -56,11 +56,8 @@ impl BacklogsBuilder {
             action,
             target,
         } = self;
-        match options
-            .send(AnyRequest::Backlogs { action, target })
-            .await?
-        {
-            AnyReply::Backlogs(reports) => Ok(reports),
+        match options.send(Request::Backlogs { action, target }).await? {
+            Reply::Backlogs(reports) => Ok(reports),
             _ => Err(Error::unexpected()),
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_clock::Stamp;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, ChangeLogPager, HistoryBound, HistoryFilter, LoggedChange, MissingHistory,
+    ChangeLogPager, HistoryBound, HistoryFilter, LoggedChange, MissingHistory, Reply, Request,
 };
 
 use crate::api::conversions::IntoSelection;
@@ -40,8 +40,8 @@ impl StoreHandle {
     /// Whether the store has a [`change_log`](Self::change_log) rather than a [`history`](Self::history).
     #[doc(hidden)]
     pub async fn has_change_log(&self, timeout: Option<Duration>) -> Result<bool, Error> {
-        match self.ask_within(AnyRequest::IsReplica, timeout).await? {
-            AnyReply::IsReplica(is_replica) => Ok(!is_replica),
+        match self.ask_within(Request::IsReplica, timeout).await? {
+            Reply::IsReplica(is_replica) => Ok(!is_replica),
             _ => Err(Error::unexpected()),
         }
     }
@@ -125,10 +125,10 @@ impl ChangeLogPages {
         };
         match self
             .options
-            .send(AnyRequest::ChangeLog(Box::new(request)))
+            .send(Request::ChangeLog(Box::new(request)))
             .await?
         {
-            AnyReply::ChangeLog(page) => Ok(Some(self.pager.take(*page))),
+            Reply::ChangeLog(page) => Ok(Some(self.pager.take(*page))),
             _ => Err(Error::unexpected()),
         }
     }

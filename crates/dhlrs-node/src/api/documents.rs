@@ -10,7 +10,7 @@ use std::time::Duration;
 use dhlrs_json::FoundConflict;
 use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, RefusalKind, View};
+use dhlrs_wire::{RefusalKind, Reply, Request, View};
 use tokio::time::{Instant, sleep};
 
 use crate::api::read::rows::RowStream;
@@ -79,10 +79,10 @@ impl<E: From<Error>> OldContent<E> for Documents<'_> {
     fn is_replica(&self) -> Pending<'_, bool, E> {
         Box::pin(async move {
             match self
-                .retrying(|| self.store.ask(AnyRequest::IsReplica, self.timeout))
+                .retrying(|| self.store.ask(Request::IsReplica, self.timeout))
                 .await?
             {
-                AnyReply::IsReplica(is_replica) => Ok(is_replica),
+                Reply::IsReplica(is_replica) => Ok(is_replica),
                 _ => Err(Error::unexpected().into()),
             }
         })

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{AnyReply, AnyRequest};
+use dhlrs_wire::{Reply, Request};
 
 use crate::api::conversions::IntoPath;
 use crate::api::request::{RequestOptions, request_builder};
@@ -38,10 +38,10 @@ impl StoreHandle {
         timeout: Duration,
     ) -> Result<Vec<Path<'static>>, Error> {
         match self
-            .ask(AnyRequest::ExpiringPaths { path, only_held }, timeout)
+            .ask(Request::ExpiringPaths { path, only_held }, timeout)
             .await?
         {
-            AnyReply::ExpiringPaths(lines) => lines.lines().map(|line| Ok(line.parse()?)).collect(),
+            Reply::ExpiringPaths(lines) => lines.lines().map(|line| Ok(line.parse()?)).collect(),
             _ => Err(Error::unexpected()),
         }
     }
@@ -56,10 +56,10 @@ impl TimeToLiveBuilder {
     async fn ask(self) -> Result<Option<Duration>, Error> {
         match self
             .options
-            .send(AnyRequest::TimeToLive { path: self.path? })
+            .send(Request::TimeToLive { path: self.path? })
             .await?
         {
-            AnyReply::TimeToLive(ms) => Ok(ms.map(Duration::from_millis)),
+            Reply::TimeToLive(ms) => Ok(ms.map(Duration::from_millis)),
             _ => Err(Error::unexpected()),
         }
     }

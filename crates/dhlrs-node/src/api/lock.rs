@@ -6,7 +6,7 @@ mod claim;
 use std::time::Duration;
 
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{AnyReply, AnyRequest, LockRequest, Revision, Ttl};
+use dhlrs_wire::{LockRequest, Reply, Request, Revision, Ttl};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -48,9 +48,9 @@ impl StoreHandle {
         timeout: Duration,
     ) -> Result<Revision, Error> {
         let held = Duration::from_millis(request.wait_ms.min(LockRequest::HOLD_MS_MAX));
-        let request = AnyRequest::Lock(Box::new(request));
+        let request = Request::Lock(Box::new(request));
         match self.ask(request, timeout.saturating_add(held)).await? {
-            AnyReply::Written(written) => Ok(written.revision),
+            Reply::Written(written) => Ok(written.revision),
             _ => Err(Error::unexpected()),
         }
     }

@@ -10,8 +10,8 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_transport::Channel;
 use dhlrs_wire::access::{AdminReply, AdminRequest, KeyRights, Permit};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, Refusal, RefusalKind,
-    Status, TopicStatus,
+    FeedsStatus, KnownName, LineReport, NAMES_MAX, Refusal, RefusalKind, Reply, Request, Status,
+    TopicStatus,
 };
 use futures_util::future::join_all;
 
@@ -117,8 +117,8 @@ impl NodeHandle {
         node: Option<&NodeName>,
         is_detailed: bool,
     ) -> Result<Status, Error> {
-        match self.ask(node, AnyRequest::Status { is_detailed }).await? {
-            AnyReply::Status(status) => Ok(*status),
+        match self.ask(node, Request::Status { is_detailed }).await? {
+            Reply::Status(status) => Ok(*status),
             _ => Err(Error::unexpected()),
         }
     }
@@ -131,7 +131,7 @@ impl NodeHandle {
         timeout: Duration,
     ) -> BTreeMap<NodeName, LineReport> {
         let (request, timeout_ms) = (
-            AnyRequest::Status { is_detailed: false },
+            Request::Status { is_detailed: false },
             timeout.as_millis() as u64,
         );
         let asking = async {
@@ -142,7 +142,7 @@ impl NodeHandle {
                 .await
         };
         match asking.await {
-            Ok(AnyReply::Status(status)) => status
+            Ok(Reply::Status(status)) => status
                 .peers
                 .into_iter()
                 .map(|peer| (peer.node, peer.traffic))
@@ -196,8 +196,8 @@ impl NodeHandle {
         mut keys: Vec<PublicKey>,
     ) -> Result<Vec<KnownName>, Error> {
         keys.truncate(NAMES_MAX);
-        match self.ask(Some(&node), AnyRequest::Names { keys }).await? {
-            AnyReply::Names(names) => Ok(names),
+        match self.ask(Some(&node), Request::Names { keys }).await? {
+            Reply::Names(names) => Ok(names),
             _ => Err(Error::unexpected()),
         }
     }
@@ -214,7 +214,7 @@ impl NodeHandle {
         request: AdminRequest,
         timeout: Duration,
     ) -> Result<AdminReply, Error> {
-        let request = AnyRequest::Admin(Box::new(request));
+        let request = Request::Admin(Box::new(request));
         match self
             .shared
             .request(node.clone(), None, request, ms(timeout))
@@ -222,7 +222,7 @@ impl NodeHandle {
             .answer()
             .await?
         {
-            AnyReply::Admin(reply) => Ok(*reply),
+            Reply::Admin(reply) => Ok(*reply),
             _ => Err(Error::unexpected()),
         }
     }
@@ -346,7 +346,7 @@ impl NodeHandle {
         let _ = self.shared.commands.send(Command::Upgraded(channel)).await;
     }
 
-    async fn ask(&self, node: Option<&NodeName>, request: AnyRequest) -> Result<AnyReply, Error> {
+    async fn ask(&self, node: Option<&NodeName>, request: Request) -> Result<Reply, Error> {
         let node = node.unwrap_or(&self.shared.node).clone();
         self.shared
             .request(node, None, request, DEFAULT_TIMEOUT_MS)

@@ -10,7 +10,7 @@ use std::time::Duration;
 use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
-use dhlrs_wire::{AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Revision, Selection, View};
+use dhlrs_wire::{Page, Read, ReadRow, ReadTree, Reply, Request, Revision, Selection, View};
 use futures_util::future::BoxFuture;
 
 use crate::api::read::rows::RowStream;
@@ -94,7 +94,7 @@ impl IntoFuture for GetBuilder {
             };
             let reply = self
                 .handle
-                .ask_within(AnyRequest::Read(Box::new(read)), self.timeout)
+                .ask_within(Request::Read(Box::new(read)), self.timeout)
                 .await?;
             let Page { revision, rows, .. } = page(reply)?;
             Ok(rows.into_iter().next().map(|row| Reading { row, revision }))
@@ -215,7 +215,7 @@ impl IntoFuture for ReadBuilder {
             };
             let reply = self
                 .handle
-                .ask_within(AnyRequest::Read(Box::new(read)), self.timeout)
+                .ask_within(Request::Read(Box::new(read)), self.timeout)
                 .await?;
             let mut first = page(reply)?;
             let notes = std::mem::take(&mut first.notes);
@@ -227,9 +227,9 @@ impl IntoFuture for ReadBuilder {
     }
 }
 
-pub(crate) fn page(reply: AnyReply) -> Result<Page, Error> {
+pub(crate) fn page(reply: Reply) -> Result<Page, Error> {
     match reply {
-        AnyReply::Page(page) => Ok(*page),
+        Reply::Page(page) => Ok(*page),
         _ => Err(Error::unexpected()),
     }
 }

@@ -14,9 +14,8 @@ use dhlrs_clock::Stamp;
 use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow,
-    FeedsStatus, HistoryFilter, OtherEvent, OtherEventError, Selection, WriteOutcome,
-    covered_since,
+    Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow, FeedsStatus, HistoryFilter,
+    OtherEvent, OtherEventError, Reply, Request, Selection, WriteOutcome, covered_since,
 };
 use futures_util::future::BoxFuture;
 
@@ -107,8 +106,8 @@ impl FeedsBuilder {
         let mut whole: Option<FeedsStatus> = None;
         loop {
             let after = whole.as_ref().and_then(|status| status.next);
-            let page = match self.options.send(AnyRequest::Feeds { after }).await? {
-                AnyReply::Feeds(page) => *page,
+            let page = match self.options.send(Request::Feeds { after }).await? {
+                Reply::Feeds(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
             // Stop if the cursor does not advance, to avoid an endless loop.
@@ -183,10 +182,10 @@ impl HistoryBuilder {
         while let Some(request) = pager.request.clone() {
             match self
                 .options
-                .send(AnyRequest::History(Box::new(request)))
+                .send(Request::History(Box::new(request)))
                 .await?
             {
-                AnyReply::History(page) => pager.take(*page),
+                Reply::History(page) => pager.take(*page),
                 _ => return Err(Error::unexpected()),
             }
         }
@@ -213,9 +212,9 @@ impl DraftsBuilder {
     async fn ask(self) -> Result<Vec<Draft>, Error> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let request = AnyRequest::Drafts(DraftsRequest::List { after });
+            let request = Request::Drafts(DraftsRequest::List { after });
             let (rows, next) = match self.options.send(request).await? {
-                AnyReply::Drafts(drafts) => match *drafts {
+                Reply::Drafts(drafts) => match *drafts {
                     Drafts::List { rows, next } => (rows, next),
                     _ => return Err(Error::unexpected()),
                 },
@@ -249,9 +248,9 @@ impl ApplyDraftsBuilder {
 
     async fn ask(self) -> Result<DraftsApplied, Error> {
         let newer = self.newer;
-        let request = AnyRequest::Drafts(DraftsRequest::Apply { newer });
+        let request = Request::Drafts(DraftsRequest::Apply { newer });
         match self.options.send(request).await? {
-            AnyReply::Drafts(drafts) => match *drafts {
+            Reply::Drafts(drafts) => match *drafts {
                 Drafts::Applied(applied) => Ok(applied),
                 _ => Err(Error::unexpected()),
             },
@@ -267,9 +266,9 @@ request_builder! {
 
 impl DropDraftsBuilder {
     async fn ask(self) -> Result<u64, Error> {
-        let request = AnyRequest::Drafts(DraftsRequest::Drop);
+        let request = Request::Drafts(DraftsRequest::Drop);
         match self.options.send(request).await? {
-            AnyReply::Drafts(drafts) => match *drafts {
+            Reply::Drafts(drafts) => match *drafts {
                 Drafts::Dropped { drafts } => Ok(drafts),
                 _ => Err(Error::unexpected()),
             },
@@ -285,8 +284,8 @@ request_builder! {
 
 impl CheckpointBuilder {
     async fn ask(self) -> Result<(), Error> {
-        match self.options.send(AnyRequest::Checkpoint).await? {
-            AnyReply::Done => Ok(()),
+        match self.options.send(Request::Checkpoint).await? {
+            Reply::Done => Ok(()),
             _ => Err(Error::unexpected()),
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Attributes;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, ReadRow};
+use dhlrs_wire::{ReadRow, Reply, Request};
 
 use crate::api::read::ReadBuilder;
 use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
@@ -35,7 +35,7 @@ impl RequestOptions {
         self.named_timeout.into_iter().fold(builder, set_timeout)
     }
 
-    pub(crate) async fn send(&self, request: AnyRequest) -> Result<AnyReply, Error> {
+    pub(crate) async fn send(&self, request: Request) -> Result<Reply, Error> {
         self.handle.ask_within(request, self.named_timeout).await
     }
 

@@ -12,8 +12,8 @@ use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more};
 use dhlrs_path::Pattern;
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, LiveSearch, Note, NoteKind, Refusal, RefusalKind, SEARCH_FIELDS_MAX,
-    Search, Searched, Selection,
+    LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Request, SEARCH_FIELDS_MAX, Search,
+    Searched, Selection,
 };
 use futures_util::future::BoxFuture;
 pub use hits::{Hit, Hits};
@@ -203,10 +203,10 @@ impl SearchBuilder {
     async fn send(&self, search: Search, token: Option<u64>) -> Result<Searched, Error> {
         check_size(&search)?;
         let request = match token {
-            Some(token) => AnyRequest::SearchAgain(Box::new(LiveSearch { token, search })),
-            None => AnyRequest::Search(Box::new(search)),
+            Some(token) => Request::SearchAgain(Box::new(LiveSearch { token, search })),
+            None => Request::Search(Box::new(search)),
         };
-        let AnyReply::Searched(searched) = self.handle.ask(request, self.timeout).await? else {
+        let Reply::Searched(searched) = self.handle.ask(request, self.timeout).await? else {
             return Err(Error::unexpected());
         };
         Ok(*searched)

@@ -14,7 +14,7 @@ use dhlrs_path::StoreAddress;
 use dhlrs_store::{DeriveError, Derived, Inputs};
 use dhlrs_trigger::{Event, Flow, Place, Reactions};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyReply, AnyRequest, Revision, Selection};
+use dhlrs_wire::{Reply, Request, Revision, Selection};
 use futures_util::future::BoxFuture;
 
 use crate::api::any_member::at_any_member;
@@ -511,9 +511,9 @@ impl IntoFuture for RefreshBuilder {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let request = AnyRequest::Refresh { path: self.path? };
+            let request = Request::Refresh { path: self.path? };
             match self.handle.ask(request, self.timeout).await? {
-                AnyReply::Done => Ok(()),
+                Reply::Done => Ok(()),
                 _ => Err(Error::unexpected()),
             }
         })
@@ -521,19 +521,15 @@ impl IntoFuture for RefreshBuilder {
 }
 
 impl StoreHandle {
-    pub(crate) async fn ask(
-        &self,
-        request: AnyRequest,
-        timeout: Duration,
-    ) -> Result<AnyReply, Error> {
+    pub(crate) async fn ask(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
         match request {
-            AnyRequest::Read(_)
-            | AnyRequest::Search(_)
-            | AnyRequest::SearchAgain(_)
-            | AnyRequest::IsReplica
-            | AnyRequest::IsResolved { .. }
-            | AnyRequest::TimeToLive { .. }
-            | AnyRequest::ExpiringPaths { .. }
+            Request::Read(_)
+            | Request::Search(_)
+            | Request::SearchAgain(_)
+            | Request::IsReplica
+            | Request::IsResolved { .. }
+            | Request::TimeToLive { .. }
+            | Request::ExpiringPaths { .. }
                 if self.is_of_any_member() =>
             {
                 at_any_member(timeout, |left| self.ask_once(request.clone(), left)).await
@@ -546,9 +542,9 @@ impl StoreHandle {
     /// of a local store.
     pub(crate) async fn ask_within(
         &self,
-        request: AnyRequest,
+        request: Request,
         timeout: Option<Duration>,
-    ) -> Result<AnyReply, Error> {
+    ) -> Result<Reply, Error> {
         if timeout.is_some() || self.is_of_any_member() {
             return self.ask(request, timeout.unwrap_or(DEFAULT_TIMEOUT)).await;
         }
@@ -564,15 +560,11 @@ impl StoreHandle {
         self.shared.begin(is_write, input).await?.answer().await
     }
 
-    async fn ask_once(&self, request: AnyRequest, timeout: Duration) -> Result<AnyReply, Error> {
+    async fn ask_once(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
         self.begin(request, timeout).await?.answer().await
     }
 
-    pub(crate) async fn begin(
-        &self,
-        request: AnyRequest,
-        timeout: Duration,
-    ) -> Result<Call, Error> {
+    pub(crate) async fn begin(&self, request: Request, timeout: Duration) -> Result<Call, Error> {
         let (node, store) = (self.address.node().clone(), self.address.store().clone());
         self.shared
             .request(node, Some(store), request, ms(timeout))

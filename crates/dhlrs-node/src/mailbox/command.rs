@@ -11,7 +11,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::StorageError;
 use dhlrs_transport::{Channel, TransportError};
 use dhlrs_wire::access::AdminRequest;
-use dhlrs_wire::{AnyAnswer, Delivery, Refusal};
+use dhlrs_wire::{Answer, Delivery, Refusal};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::config::store_options::StoreOptions;
@@ -91,10 +91,10 @@ pub(crate) struct DialEnd {
 /// The caller that waits for an answer.
 #[derive(Debug)]
 pub(crate) enum Waiter {
-    Read(oneshot::Sender<AnyAnswer>),
-    Write(oneshot::Sender<AnyAnswer>),
+    Read(oneshot::Sender<Answer>),
+    Write(oneshot::Sender<Answer>),
     Watch {
-        began: Option<oneshot::Sender<AnyAnswer>>,
+        began: Option<oneshot::Sender<Answer>>,
         pieces: mpsc::Sender<Delivery>,
     },
 }

@@ -11,7 +11,7 @@ use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Bindings;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ProblemKind, Revision};
+use dhlrs_wire::{Answer, ProblemKind, Reply, Request, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -113,7 +113,7 @@ impl Shared {
         self: &Arc<Self>,
         node: NodeName,
         store: Option<StoreName>,
-        request: AnyRequest,
+        request: Request,
         timeout_ms: u64,
     ) -> Result<Call, Error> {
         let is_write = request.facts().is_write();
@@ -227,14 +227,14 @@ impl Shared {
 pub(crate) struct Call {
     shared: Arc<Shared>,
     id: CallId,
-    answer: oneshot::Receiver<AnyAnswer>,
+    answer: oneshot::Receiver<Answer>,
     is_write: bool,
     live: bool,
 }
 
 impl Call {
     /// Waits for the one answer. This method is cancel safe.
-    pub(crate) async fn answer(&mut self) -> Result<AnyReply, Error> {
+    pub(crate) async fn answer(&mut self) -> Result<Reply, Error> {
         let answer = self.shared.while_driven(&mut self.answer).await;
         self.live = false;
         match answer.and_then(Result::ok) {

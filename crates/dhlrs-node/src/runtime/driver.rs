@@ -12,7 +12,7 @@ use dhlrs_link::{LinkId, LinkInput, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
-use dhlrs_wire::{AnyRequest, Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalKind, Request};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Duration, MissedTickBehavior, interval, sleep_until, timeout};
@@ -354,7 +354,7 @@ impl Driver {
             let call = CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1);
             let node = store.node().clone();
             let store = Some(store.store().clone());
-            let request = AnyRequest::EndRead { read };
+            let request = Request::EndRead { read };
             let timeout_ms = DRAIN_MS_MAX;
             self.handle(Input::Request {
                 call,

@@ -8,7 +8,7 @@ use dhlrs_engine::CallId;
 use dhlrs_engine::{Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
-use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{Answer, Delivery, ProblemKind, Refusal, RefusalKind, Reply, Revision};
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
@@ -358,8 +358,8 @@ impl Driver {
         }
     }
 
-    fn answer(&mut self, call: CallId, result: AnyAnswer) {
-        let began = matches!(result, Ok(AnyReply::Watching { .. }));
+    fn answer(&mut self, call: CallId, result: Answer) {
+        let began = matches!(result, Ok(Reply::Watching { .. }));
         if let Some(Waiter::Watch { began: waiter, .. }) = self.state.waiters.get_mut(&call)
             && began
         {

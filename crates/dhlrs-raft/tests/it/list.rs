@@ -17,7 +17,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_process_testkit::Random;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{StrongInput, StrongOutput};
-use dhlrs_wire::{AnyReply, AnyRequest, ProblemKind, RefusalKind, Reply};
+use dhlrs_wire::{ProblemKind, RefusalKind, Reply, Request};
 
 use crate::group::get;
 
@@ -309,7 +309,7 @@ impl World {
             call: CallId(0),
             node: name(at),
             store: None,
-            request: AnyRequest::Status { is_detailed: true },
+            request: Request::Status { is_detailed: true },
             timeout_ms: 1,
             is_default_timeout: false,
         };
@@ -317,7 +317,7 @@ impl World {
         let mut outputs = Vec::new();
         self.engines[at].step(now, input, Turn::Ends, &mut outputs);
         let Some(Output::Answer {
-            result: Ok(AnyReply::Status(report)),
+            result: Ok(Reply::Status(report)),
             ..
         }) = outputs.pop()
         else {

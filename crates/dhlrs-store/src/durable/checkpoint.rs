@@ -1,7 +1,7 @@
 //! Decides when a checkpoint is due and when the log before it may be deleted, and tracks the requests that wait for a
 //! checkpoint. The module `image` defines a checkpoint's content.
 
-use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply};
 
 use crate::config::Config;
 use crate::durable::image::ImageBytes;
@@ -76,12 +76,7 @@ impl Checkpointing {
 
     /// Handles a request for a checkpoint while head is at `revision`. Returns its answer. `None`: the request waits for the
     /// next checkpoint.
-    pub(crate) fn ask(
-        &mut self,
-        config: &Config,
-        id: RequestId,
-        revision: u64,
-    ) -> Option<AnyAnswer> {
+    pub(crate) fn ask(&mut self, config: &Config, id: RequestId, revision: u64) -> Option<Answer> {
         if !config.logged {
             let message = "the store is kept in memory: its node needs a data directory";
             return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
@@ -94,7 +89,7 @@ impl Checkpointing {
             return None;
         };
         if newest == revision {
-            return Some(Ok(AnyReply::Done));
+            return Some(Ok(Reply::Done));
         }
         let message = format!(
             "there is a checkpoint of revision {newest}, and no newer one can be written yet: the store still keeps \
@@ -108,7 +103,7 @@ impl Checkpointing {
         self.has_failed = !is_written;
         self.under_way = false;
         let answer = match is_written {
-            true => Ok(AnyReply::Done),
+            true => Ok(Reply::Done),
             false => {
                 // The next checkpoint is due when the log has grown by the same threshold again.
                 self.newest = None;

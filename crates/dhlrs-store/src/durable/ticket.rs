@@ -9,7 +9,7 @@ use std::sync::Arc;
 use dhlrs_bag::{Changes, Snapshot};
 use dhlrs_feed::{FeedLinkId, Run};
 use dhlrs_trigger::{Inside, Lost, change_bytes};
-use dhlrs_wire::{AnyAnswer, AnyReply, Draft, Drafts, EventRow, ReadRow, Refusal};
+use dhlrs_wire::{Answer, Draft, Drafts, EventRow, ReadRow, Refusal, Reply};
 
 use crate::durable::freshness::Standing;
 use crate::durable::image::Image;
@@ -48,7 +48,7 @@ pub(crate) struct Ticket {
     pub(crate) records: Vec<Vec<u8>>,
     record_bytes: usize,
     memory_bytes: usize,
-    pub(crate) answers: Vec<(RequestId, AnyAnswer)>,
+    pub(crate) answers: Vec<(RequestId, Answer)>,
     pub(crate) batches: Vec<Batch>,
     /// Messages of the replica to its neighbours.
     pub(crate) sends: Vec<(FeedLinkId, Vec<u8>)>,
@@ -191,14 +191,14 @@ impl Tickets {
     }
 
     /// Queues an answer. The answer is sent once all preceding writes are on disk.
-    pub(crate) fn answer(&mut self, request: RequestId, result: AnyAnswer) {
+    pub(crate) fn answer(&mut self, request: RequestId, result: Answer) {
         self.gathering.memory_bytes += answer_bytes(&result);
         self.gathering.answers.push((request, result));
     }
 
     /// Adds an answer to the commit group `number`. If that commit group was released already, the answer joins the
     /// open group.
-    pub(crate) fn answer_with(&mut self, number: u64, request: RequestId, result: AnyAnswer) {
+    pub(crate) fn answer_with(&mut self, number: u64, request: RequestId, result: Answer) {
         match &mut self.out {
             Some(out) if out.ticket.number == number => {
                 // The answer counts against the open commit group, so that the group's limit bounds it too.
@@ -321,10 +321,10 @@ impl Tickets {
     }
 }
 
-fn answer_bytes(result: &AnyAnswer) -> usize {
+fn answer_bytes(result: &Answer) -> usize {
     let refusal = |refusal: &Refusal| ANSWER_BYTES + refusal.message().len();
     match result {
-        Ok(AnyReply::Written(written)) => {
+        Ok(Reply::Written(written)) => {
             let replaced = written
                 .replaced
                 .iter()
@@ -335,21 +335,21 @@ fn answer_bytes(result: &AnyAnswer) -> usize {
             let refusals = written.refusals.iter().map(refusal);
             ANSWER_BYTES + refusals.chain(replaced).chain(notes).sum::<usize>()
         }
-        Ok(AnyReply::History(page)) => {
+        Ok(Reply::History(page)) => {
             let rows = page.rows.iter().map(EventRow::encoded_bytes);
             ANSWER_BYTES + rows.sum::<usize>()
         }
-        Ok(AnyReply::Attributions(found)) => {
+        Ok(Reply::Attributions(found)) => {
             let texts = found
                 .iter()
                 .flat_map(|one| one.principal.iter().chain(&one.reason));
             ANSWER_BYTES + size_of_val(found.as_slice()) + texts.map(String::len).sum::<usize>()
         }
-        Ok(AnyReply::SignedAttributions(Some(found))) => {
+        Ok(Reply::SignedAttributions(Some(found))) => {
             let texts = found.iter().map(|one| one.span.attribution.len());
             ANSWER_BYTES + size_of_val(found.as_slice()) + texts.sum::<usize>()
         }
-        Ok(AnyReply::Drafts(drafts)) => {
+        Ok(Reply::Drafts(drafts)) => {
             let rows: &[Draft] = match &**drafts {
                 Drafts::List { rows, .. } => rows,
                 _ => &[],
@@ -357,10 +357,10 @@ fn answer_bytes(result: &AnyAnswer) -> usize {
             let rows = rows.iter().map(|row| row.event.encoded_bytes());
             ANSWER_BYTES + rows.sum::<usize>()
         }
-        Ok(AnyReply::Feeds(feeds)) => {
+        Ok(Reply::Feeds(feeds)) => {
             ANSWER_BYTES + size_of_val(feeds.rows.as_slice()) + size_of_val(feeds.peers.as_slice())
         }
-        Ok(AnyReply::Page(page)) => {
+        Ok(Reply::Page(page)) => {
             let rows = page.rows.iter().map(ReadRow::encoded_bytes);
             ANSWER_BYTES + rows.sum::<usize>()
         }

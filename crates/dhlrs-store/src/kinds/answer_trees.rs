@@ -5,7 +5,7 @@ use std::fmt::Display;
 use dhlrs_bag::{Bag, Content};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, Read, Refusal, RefusalKind, Selection, View};
+use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
 use serde::Serialize;
 
 use crate::request::Caller;
@@ -45,7 +45,7 @@ impl Shown {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> AnyReply {
+    ) -> Reply {
         let source = Source {
             tree: self.0.snapshot(),
             revision: state.revision(),

@@ -118,14 +118,14 @@ enum Phase {
     /// The next poll is due at this monotonic time in ms.
     Paused(u64),
     Asking(Asking),
-    Writing(Answer),
+    Writing(PendingAnswer),
     /// The answer is in the commit group with this number.
     Storing(u64),
 }
 
 /// An answer from the source that is being applied to the mirror's tree.
 #[derive(Debug)]
-struct Answer {
+struct PendingAnswer {
     /// The edits of each intent that remains to be applied.
     intents: VecDeque<Vec<GuardedEdit>>,
     revision: Revision,

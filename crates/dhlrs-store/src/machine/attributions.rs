@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyRequest, DraftsRequest, Revision};
+use dhlrs_wire::{DraftsRequest, Request, Revision};
 
 use crate::kinds::Kind;
 use crate::kinds::replicated::queries::drafts::APPLY_REASON;
@@ -85,11 +85,11 @@ impl Store {
     pub(super) fn begin_attribution_of(
         &mut self,
         principal: Option<&Arc<Principal>>,
-        request: &AnyRequest,
+        request: &Request,
     ) -> Option<Writer> {
         let reason = match request {
-            AnyRequest::Write(intent) => intent.reason.as_deref(),
-            AnyRequest::Drafts(DraftsRequest::Apply { .. }) => Some(APPLY_REASON),
+            Request::Write(intent) => intent.reason.as_deref(),
+            Request::Drafts(DraftsRequest::Apply { .. }) => Some(APPLY_REASON),
             _ => return None,
         };
         self.begin_attribution(principal.cloned(), reason)

@@ -1,7 +1,7 @@
 //! The calls that configure, show and repair the backlogs of forwards and publications.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyReply, BacklogAction, BacklogReport, GapNotice};
+use dhlrs_wire::{BacklogAction, BacklogReport, GapNotice, Reply};
 
 use crate::config::outlets::OutletOptions;
 use crate::machine::Store;
@@ -28,7 +28,7 @@ impl Store {
         if self.judges(id, out) && self.state.takes_more(id, out) {
             let result =
                 reported_gaps::take_notice(&mut self.state, &self.serving.forwards.sender, notice);
-            self.state.tickets.answer(id, result.map(AnyReply::Gap));
+            self.state.tickets.answer(id, result.map(Reply::Gap));
         }
     }
 
@@ -43,7 +43,7 @@ impl Store {
         if action == BacklogAction::Show {
             let mut reports = self.backlogs(now);
             reports.retain(|report| target.is_none_or(|target| report.target == target));
-            let result = Ok(AnyReply::Backlogs(reports));
+            let result = Ok(Reply::Backlogs(reports));
             out.push(Output::Answer { id, result });
         } else if self.judges(id, out) && self.state.takes_more(id, out) {
             let result = self.forwarding().settle_gaps(action, target, out);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use dhlrs_wire::{AnyReply, ChangeLogPage, ChangeLogRequest, Refusal, RefusalKind};
+use dhlrs_wire::{ChangeLogPage, ChangeLogRequest, Refusal, RefusalKind, Reply};
 
 use crate::kinds::past::change_log::ChangeLogReader;
 use crate::machine::Store;
@@ -41,7 +41,7 @@ impl ChangeLogReads {
         out: &mut Outputs,
     ) {
         self.running.remove(&id);
-        let result = page.map(|page| AnyReply::ChangeLog(Box::new(page)));
+        let result = page.map(|page| Reply::ChangeLog(Box::new(page)));
         out.push(Output::Answer { id, result });
     }
 }

@@ -4,7 +4,7 @@
 use dhlrs_bag::{BagNode, Edit};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyAnswer, AnyReply, MESSAGE_BYTES_MAX, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Refusal, RefusalKind, Reply};
 
 use crate::durable::record::Record;
 use crate::kinds::{Concluded, Kind};
@@ -112,26 +112,26 @@ impl Store {
     }
 }
 
-pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>) -> AnyAnswer {
+pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>) -> Answer {
     let node = head.bag.node(path).ok_or_else(|| missing(path))?;
     let deadline = head.deadlines.get(node.id());
     let by_deadline = deadline.map(|(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms));
     let by_attribute = kind
         .strong()
         .and_then(|strong| strong.timed_nodes.left_ms(now, node));
-    Ok(AnyReply::TimeToLive(
+    Ok(Reply::TimeToLive(
         by_deadline.into_iter().chain(by_attribute).min(),
     ))
 }
 
 /// Lists the expiring paths in a branch. Costs `O(bag nodes of the branch)`.
-pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> AnyAnswer {
+pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> Answer {
     let Some(top) = head
         .bag
         .stored_node(top)
         .filter(|_| head.deadlines.was_used)
     else {
-        return Ok(AnyReply::ExpiringPaths(String::new()));
+        return Ok(Reply::ExpiringPaths(String::new()));
     };
     let nodes = top
         .ancestors()
@@ -155,7 +155,7 @@ pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> An
             ));
         }
     }
-    Ok(AnyReply::ExpiringPaths(lines))
+    Ok(Reply::ExpiringPaths(lines))
 }
 
 /// Returns the bag nodes below `top` that may have a deadline, in any order. The cost is linear in the size of the

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, AnyReply, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, Reply};
 
 use crate::kinds::Kind;
 use crate::kinds::strong::Strong;
@@ -57,12 +57,7 @@ impl Store {
 
     /// Removes a waiter from its queue if it gives up. It then sends the write that would release the lock, and that
     /// write fails its condition.
-    pub(super) fn note_lock_write(
-        &mut self,
-        extras: &[Extra],
-        result: &AnyAnswer,
-        out: &mut Outputs,
-    ) {
+    pub(super) fn note_lock_write(&mut self, extras: &[Extra], result: &Answer, out: &mut Outputs) {
         if result.as_ref().err().map(Refusal::kind) != Some(RefusalKind::PreconditionFailed) {
             return;
         }
@@ -110,7 +105,7 @@ impl Store {
 
     /// Acquires a lock, or renews the lock if the caller already holds it but missed the answer. Both cases log a
     /// record, so a deposed leader cannot answer.
-    fn write_lock(&mut self, now: Time, ask: &Ask) -> AnyAnswer {
+    fn write_lock(&mut self, now: Time, ask: &Ask) -> Answer {
         let request = &ask.request;
         let extras = vec![Extra::Expire {
             path: request.path.clone(),
@@ -137,7 +132,7 @@ impl Store {
         };
         let mut reply = self.execute(now, &ask.caller, &intent, None)?;
         self.state.tickets.require_sync();
-        if let (AnyReply::Written(written), Some(token)) = (&mut reply, token) {
+        if let (Reply::Written(written), Some(token)) = (&mut reply, token) {
             written.revision.number = token;
         }
         Ok(reply)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Edit, marks};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyAnswer, AnyReply, Intent};
+use dhlrs_wire::{Answer, Intent, Reply};
 
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
@@ -139,7 +139,7 @@ impl Store {
     pub(super) fn warn_of_equal_value(
         &mut self,
         intent: &Intent,
-        result: &AnyAnswer,
+        result: &Answer,
         out: &mut Outputs,
     ) {
         let mut histories = self
@@ -149,7 +149,7 @@ impl Store {
             .iter()
             .filter(|own| own.keeps_history)
             .flat_map(|own| &own.recorded);
-        if let Ok(AnyReply::Written(written)) = result
+        if let Ok(Reply::Written(written)) = result
             && written.changed == Some(false)
             && intent.cause.is_empty()
             && let Some(Edit::Set {

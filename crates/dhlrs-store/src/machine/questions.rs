@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, ChangesAnswer, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{ChangesAnswer, Refusal, RefusalKind, Reply, Revision};
 
 use crate::kinds::Kind;
 use crate::kinds::ruled::has_stopped_rule;
@@ -90,7 +90,7 @@ impl Store {
         let mirrors = self.mirrors_behind(&question.path);
         if let Some(why) = self.why_no_answer(now, &question) {
             let is_behind = self.is_open() && self.is_complete() && self.is_behind(&question);
-            let reply = AnyReply::NoChangesYet {
+            let reply = Reply::NoChangesYet {
                 why,
                 is_behind,
                 mirrors,
@@ -118,7 +118,7 @@ impl Store {
                     .first_changes(now, &question.caller, rows)
             },
         };
-        let reply = AnyReply::Changes(Box::new(answer));
+        let reply = Reply::Changes(Box::new(answer));
         out.push(Output::Answer {
             id,
             result: Ok(reply),

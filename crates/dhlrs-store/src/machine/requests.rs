@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyReply, AnyRequest, LiveSearch, ReadTree, Refusal, RefusalKind};
+use dhlrs_wire::{LiveSearch, ReadTree, Refusal, RefusalKind, Reply, Request};
 
 use crate::kinds::Kind;
 use crate::machine::Store;
@@ -23,7 +23,7 @@ impl Store {
         id: RequestId,
         (caller, principal): (&Caller, Option<Arc<Principal>>),
         timeout_ms: u64,
-        request: AnyRequest,
+        request: Request,
         out: &mut Outputs,
     ) {
         let (state, serving) = (&mut self.state, &mut self.serving);
@@ -32,27 +32,27 @@ impl Store {
             store.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
         };
         match request {
-            AnyRequest::OpenSession => open_session(state, id, caller, out),
-            AnyRequest::CloseSession { session } => close_session(state, id, caller, session, out),
-            AnyRequest::Write(intent) => {
+            Request::OpenSession => open_session(state, id, caller, out),
+            Request::CloseSession { session } => close_session(state, id, caller, session, out),
+            Request::Write(intent) => {
                 if principal.is_some_and(|principal| !principal.writes_whole(&state.config.name)) {
                     state.checks.writer = CheckedWriter::Scoped;
                 }
                 self.write(now, id, caller, &intent, out);
                 self.state.checks.writer = CheckedWriter::Trusted;
             }
-            AnyRequest::Read(read)
+            Request::Read(read)
                 if read.tree == ReadTree::Present
                     && !state.published.standing.is_complete
                     && let Some(mirror) = self.kind.mirror() =>
             {
                 out.push(answer(Err(mirror.incomplete(state))));
             }
-            AnyRequest::Read(read) if read.tree == ReadTree::Present => {
+            Request::Read(read) if read.tree == ReadTree::Present => {
                 self.resolving()
                     .read(now, id, caller, timeout_ms, *read, out);
             }
-            AnyRequest::Lock(request) => {
+            Request::Lock(request) => {
                 let ask = Ask {
                     id,
                     caller: caller.clone(),
@@ -61,14 +61,14 @@ impl Store {
                 };
                 self.ask_for_lock(now, ask, out);
             }
-            AnyRequest::Search(search) => {
+            Request::Search(search) => {
                 self.search(now, (id, caller, timeout_ms), *search, None, out)
             }
-            AnyRequest::SearchAgain(live) => {
+            Request::SearchAgain(live) => {
                 let LiveSearch { token, search } = *live;
                 self.search(now, (id, caller, timeout_ms), search, Some(token), out);
             }
-            AnyRequest::WatchSearch(live) => {
+            Request::WatchSearch(live) => {
                 let queries_max = serving.watches.len_max;
                 out.push(answer(serving.searches.watch(
                     state,
@@ -77,85 +77,81 @@ impl Store {
                     queries_max,
                 )));
             }
-            AnyRequest::NextPage(cursor) => {
+            Request::NextPage(cursor) => {
                 out.push(answer(serving.reads.next_page(now, caller, cursor)))
             }
-            AnyRequest::EndRead { read } => {
+            Request::EndRead { read } => {
                 serving.reads.end(caller, read);
-                out.push(answer(Ok(AnyReply::Done)));
+                out.push(answer(Ok(Reply::Done)));
             }
-            AnyRequest::Refresh { path } => self
+            Request::Refresh { path } => self
                 .resolving()
                 .refresh(now, id, caller, timeout_ms, &path, out),
-            AnyRequest::IsResolved { path } => out.push(answer(
-                self.resolving()
-                    .is_resolved(&path)
-                    .map(AnyReply::IsResolved),
+            Request::IsResolved { path } => out.push(answer(
+                self.resolving().is_resolved(&path).map(Reply::IsResolved),
             )),
             // Only head has deadlines, so these answers wait for its commit group.
-            AnyRequest::TimeToLive { .. } | AnyRequest::ExpiringPaths { .. }
+            Request::TimeToLive { .. } | Request::ExpiringPaths { .. }
                 if !state.takes_more(id, out) => {}
-            AnyRequest::TimeToLive { path } => state
+            Request::TimeToLive { path } => state
                 .tickets
                 .answer(id, time_to_live(&state.head, &self.kind, now, &path)),
-            AnyRequest::ExpiringPaths { path, only_held } => state
+            Request::ExpiringPaths { path, only_held } => state
                 .tickets
                 .answer(id, expiring_paths(&state.head, &path, only_held)),
-            AnyRequest::Watch(watch) => {
+            Request::Watch(watch) => {
                 serving
                     .watches
                     .watch(state, &serving.derivations, id, &watch, out)
             }
-            AnyRequest::Changes { path, since } => {
+            Request::Changes { path, since } => {
                 self.take_question(now, id, caller.clone(), (path, since), out)
             }
-            AnyRequest::NextChanges(cursor) => {
+            Request::NextChanges(cursor) => {
                 let page = serving.reads.next_changes(now, caller, cursor);
-                out.push(answer(page.map(AnyReply::ChangesPage)));
+                out.push(answer(page.map(Reply::ChangesPage)));
             }
             // The engine splits a list of writes.
-            AnyRequest::Status { .. }
-            | AnyRequest::Roster(_)
-            | AnyRequest::Admin(_)
-            | AnyRequest::Names { .. }
-            | AnyRequest::Blob(_)
-            | AnyRequest::PruneBlobs { .. }
-            | AnyRequest::Writes(_) => {
+            Request::Status { .. }
+            | Request::Roster(_)
+            | Request::Admin(_)
+            | Request::Names { .. }
+            | Request::Blob(_)
+            | Request::PruneBlobs { .. }
+            | Request::Writes(_) => {
                 let message = "this request must be sent to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
             }
-            AnyRequest::Drain { is_wanted } if self.kind.strong().is_some() => {
+            Request::Drain { is_wanted } if self.kind.strong().is_some() => {
                 out.push(StrongOutput::Drain(is_wanted));
-                out.push(answer(Ok(AnyReply::Done)));
+                out.push(answer(Ok(Reply::Done)));
             }
-            AnyRequest::Drain { .. } => {
+            Request::Drain { .. } => {
                 out.push(answer(Err(Refusal::new(
                     RefusalKind::Invalid,
                     "the store does not belong to a cluster",
                 ))));
             }
-            AnyRequest::Backlogs { action, target } => {
+            Request::Backlogs { action, target } => {
                 self.ask_backlogs(now, id, action, target.as_deref(), out)
             }
-            AnyRequest::Gap(notice) => self.take_gap_notice(id, &notice, out),
-            AnyRequest::Attributions(events) => {
-                ask_kind(self, KindRequest::Attributions(events), out)
-            }
-            AnyRequest::SignedAttributions(wanted) => {
+            Request::Gap(notice) => self.take_gap_notice(id, &notice, out),
+            Request::Attributions(events) => ask_kind(self, KindRequest::Attributions(events), out),
+            Request::SignedAttributions(wanted) => {
                 ask_kind(self, KindRequest::SignedAttributions(wanted), out)
             }
-            AnyRequest::ChangeLog(request) => self.read_change_log(id, *request, out),
-            AnyRequest::IsReplica => {
+            Request::ChangeLog(request) => self.read_change_log(id, *request, out),
+            Request::IsReplica => {
                 let is_replica = matches!(self.kind, Kind::Replicated(_));
-                out.push(answer(Ok(AnyReply::IsReplica(is_replica))));
+                out.push(answer(Ok(Reply::IsReplica(is_replica))));
             }
-            AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
-            AnyRequest::Read(read) => ask_kind(self, KindRequest::Read(read), out),
-            AnyRequest::Feeds { after } => ask_kind(self, KindRequest::Feeds { after }, out),
-            AnyRequest::Drafts(drafts) => ask_kind(self, KindRequest::Drafts(drafts), out),
-            AnyRequest::History(history) => ask_kind(self, KindRequest::History(history), out),
-            AnyRequest::Control(control) => ask_kind(self, KindRequest::Control(control), out),
-            AnyRequest::MarkCheckpoint { mark, piece } => {
+            Request::Checkpoint => state.ask_for_checkpoint(id, out),
+            Request::Read(read) => ask_kind(self, KindRequest::Read(read), out),
+            Request::Feeds { after } => ask_kind(self, KindRequest::Feeds { after }, out),
+            Request::Drafts(drafts) => ask_kind(self, KindRequest::Drafts(drafts), out),
+            Request::History(history) => ask_kind(self, KindRequest::History(history), out),
+            Request::Control(control) => ask_kind(self, KindRequest::Control(control), out),
+            Request::MarkCheckpoint { mark, piece } => {
                 ask_kind(self, KindRequest::MarkCheckpoint { mark, piece }, out)
             }
         }

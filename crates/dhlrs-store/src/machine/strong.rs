@@ -5,7 +5,7 @@ use dhlrs_bag::{Bag, Restore, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::Resolvers;
-use dhlrs_wire::{AnyRequest, PartPhase, ReadTree, Refusal, RefusalKind};
+use dhlrs_wire::{PartPhase, ReadTree, Refusal, RefusalKind, Request};
 
 use crate::config::Config;
 use crate::durable::entry::unpack;
@@ -142,31 +142,31 @@ impl Store {
         now: Time,
         id: RequestId,
         (caller, timeout_ms): (&Caller, u64),
-        request: AnyRequest,
+        request: Request,
         out: &mut Outputs,
-    ) -> Option<AnyRequest> {
+    ) -> Option<Request> {
         let Some(strong) = self.kind.strong_mut() else {
             return Some(request);
         };
         match &request {
-            AnyRequest::OpenSession | AnyRequest::CloseSession { .. } => {
+            Request::OpenSession | Request::CloseSession { .. } => {
                 return self.judges(id, out).then_some(request);
             }
-            AnyRequest::Checkpoint => {
+            Request::Checkpoint => {
                 let message = "a strong store writes its checkpoints automatically";
                 let result = Err(Refusal::new(RefusalKind::Invalid, message));
                 out.push(Output::Answer { id, result });
                 return None;
             }
             _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
-            AnyRequest::Read(read) if read.tree == ReadTree::Present => {}
-            AnyRequest::Watch(_)
-            | AnyRequest::Search(_)
-            | AnyRequest::WatchSearch(_)
-            | AnyRequest::SearchAgain(_)
-            | AnyRequest::ChangeLog(_)
-            | AnyRequest::TimeToLive { .. }
-            | AnyRequest::ExpiringPaths { .. } => {}
+            Request::Read(read) if read.tree == ReadTree::Present => {}
+            Request::Watch(_)
+            | Request::Search(_)
+            | Request::WatchSearch(_)
+            | Request::SearchAgain(_)
+            | Request::ChangeLog(_)
+            | Request::TimeToLive { .. }
+            | Request::ExpiringPaths { .. } => {}
             _ => return Some(request),
         }
         let held = Held::Request {

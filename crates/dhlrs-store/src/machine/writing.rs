@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
@@ -100,7 +100,7 @@ impl Store {
         caller: &Caller,
         intent: &Intent,
         session: Option<MsgId>,
-    ) -> AnyAnswer {
+    ) -> Answer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
         let keyed = Keyed::of(now, &intent.extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
@@ -236,7 +236,7 @@ impl Store {
             let result = self.execute(now, &caller, &intent, None);
             self.set_concluding(false);
             let refused = match result {
-                Ok(dhlrs_wire::AnyReply::Written(written)) => written.refusals.into_iter().next(),
+                Ok(dhlrs_wire::Reply::Written(written)) => written.refusals.into_iter().next(),
                 Ok(_) => None,
                 Err(refusal) => Some(refusal),
             };

@@ -7,8 +7,8 @@ use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_trigger::node_bytes;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal,
-    RefusalKind, Revision, Selection, View,
+    Answer, ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal, RefusalKind,
+    Reply, Revision, Selection, View,
 };
 
 use crate::config::Limits;
@@ -186,11 +186,11 @@ impl Reads {
         caller: &Caller,
         read: Read,
         source: Source,
-    ) -> AnyReply {
+    ) -> Reply {
         let (rows, next) = page(&read, &source, None);
         let revision = source.revision;
         let Some(next) = next else {
-            return AnyReply::Page(Box::new(Page {
+            return Reply::Page(Box::new(Page {
                 revision,
                 rows,
                 next: None,
@@ -208,7 +208,7 @@ impl Reads {
             next,
         }));
         let next = Some(self.hold(now, caller, rest, own_bytes));
-        AnyReply::Page(Box::new(Page {
+        Reply::Page(Box::new(Page {
             revision,
             rows,
             next,
@@ -274,12 +274,7 @@ impl Reads {
         has_more.then_some(PageCursor { page, ..cursor })
     }
 
-    pub(crate) fn next_page(
-        &mut self,
-        now: Time,
-        caller: &Caller,
-        cursor: PageCursor,
-    ) -> AnyAnswer {
+    pub(crate) fn next_page(&mut self, now: Time, caller: &Caller, cursor: PageCursor) -> Answer {
         let held = self.held(now, caller, cursor.read)?;
         if let Rest::Pages(revision, pages) = &mut held.rest {
             let (revision, number) = (*revision, cursor.page as usize);
@@ -291,7 +286,7 @@ impl Reads {
             // Only the most recently sent page may be requested again.
             pages[..number].fill(Vec::new());
             let has_more = number + 1 < pages.len();
-            return Ok(AnyReply::Page(Box::new(Page {
+            return Ok(Reply::Page(Box::new(Page {
                 revision,
                 rows,
                 next: self.after(cursor, has_more),
@@ -312,7 +307,7 @@ impl Reads {
         if let Some(position) = next {
             rest.next = position;
         }
-        Ok(AnyReply::Page(Box::new(Page {
+        Ok(Reply::Page(Box::new(Page {
             revision,
             rows,
             next: self.after(cursor, has_more),

@@ -18,7 +18,7 @@ use dhlrs_resolver::{
     ResolveErrorKind, Resolvers, Slot, Trail,
 };
 use dhlrs_trigger::Triggers;
-use dhlrs_wire::{AnyReply, Read, Refusal, RefusalKind, Selection, View};
+use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
 
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
@@ -150,13 +150,13 @@ impl Resolving<'_> {
             Ok(Located::Here(source)) => {
                 let examined = read.has_several_rows().then(|| read.clone());
                 let mut reply = self.reads.first_page(now, &caller, *read, *source);
-                if let (AnyReply::Page(page), Some(read)) = (&mut reply, &examined) {
+                if let (Reply::Page(page), Some(read)) = (&mut reply, &examined) {
                     let note = self.read_note(read, &page.rows);
                     page.notes.extend(note);
                 }
                 Ok(reply)
             }
-            Ok(Located::Missing) => Ok(AnyReply::Page(Box::new(dhlrs_wire::Page {
+            Ok(Located::Missing) => Ok(Reply::Page(Box::new(dhlrs_wire::Page {
                 revision: self.state.revision(),
                 rows: Vec::new(),
                 next: None,
@@ -332,7 +332,7 @@ impl Resolving<'_> {
         let none = Attributes::new();
         let read = self.ask_resolver(now, id, &lazy, &none, deadline_ms, out);
         let result = match read {
-            Resolution::Ready(Ok(_)) => Ok(AnyReply::Done),
+            Resolution::Ready(Ok(_)) => Ok(Reply::Done),
             Resolution::Ready(Err(error)) => Err(refusal(&target, &error)),
             Resolution::Pending => {
                 let waiting = WaitingRead {
@@ -391,7 +391,7 @@ impl Resolving<'_> {
                 }
                 (Ok(_), Purpose::Refresh) => out.push(Output::Answer {
                     id,
-                    result: Ok(AnyReply::Done),
+                    result: Ok(Reply::Done),
                 }),
                 (Ok(content), purpose) => {
                     had.insert(waits_for, content);

@@ -20,9 +20,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Timestamp};
 use dhlrs_clock::Time;
-use dhlrs_wire::{
-    AnyAnswer, AnyReply, LiveSearch, Refusal, RefusalKind, Revision, Search, Searched,
-};
+use dhlrs_wire::{Answer, LiveSearch, Refusal, RefusalKind, Reply, Revision, Search, Searched};
 use index::IndexedField;
 use indexes::Indexes;
 use live::LiveQueries;
@@ -145,7 +143,7 @@ impl Searches {
                 );
             }
             let result = result.map(|outcome| {
-                AnyReply::Searched(Box::new(Searched {
+                Reply::Searched(Box::new(Searched {
                     page: reads.first_of(now, &asked.caller, revision, outcome.pages),
                     json_rows: outcome.json_rows,
                     count: outcome.count,
@@ -165,7 +163,7 @@ impl Searches {
         id: RequestId,
         live: LiveSearch,
         queries_max: usize,
-    ) -> AnyAnswer {
+    ) -> Answer {
         if state.is_opening() {
             return Err(state.unavailable());
         }
@@ -180,7 +178,7 @@ impl Searches {
             number: state.published.revision + 1,
             ..state.revision()
         };
-        Ok(AnyReply::Watching { from, node: None })
+        Ok(Reply::Watching { from, node: None })
     }
 
     pub(crate) fn cancel(&mut self, id: RequestId) {

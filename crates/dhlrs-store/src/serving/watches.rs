@@ -16,7 +16,7 @@ use dhlrs_trigger::{
     Window, WindowErrorKind, WindowLimits,
 };
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Revision,
+    Answer, Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply, Revision,
     Selection, Watch, WatchedChange, WatchedChanges,
 };
 
@@ -441,7 +441,7 @@ impl Watches {
         derivations: &Derivations,
         id: RequestId,
         watch: &Watch,
-    ) -> AnyAnswer {
+    ) -> Answer {
         if state.is_opening() {
             return Err(state.unavailable());
         }
@@ -509,7 +509,7 @@ impl Watches {
             let message = "no more watches can be opened: close some";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        Ok(AnyReply::Watching { from, node })
+        Ok(Reply::Watching { from, node })
     }
 
     /// Returns the target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path

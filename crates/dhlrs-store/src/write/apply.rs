@@ -8,7 +8,7 @@ use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Revision,
+    Answer, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Reply, Revision,
     WriteOrigin, WriteOutcome,
 };
 
@@ -44,7 +44,7 @@ pub(crate) struct Wrote {
 /// A validated write request. Its changes are in the newest tree (head), but are not logged or published yet.
 #[derive(Debug)]
 pub(crate) struct Judged {
-    pub(crate) result: AnyAnswer,
+    pub(crate) result: Answer,
     /// Either the record of a change or, if nothing changed, the records of the materialised nodes and the answer.
     pub(crate) records: [Option<Record>; 2],
     pub(crate) keyed: Option<StoredKey>,
@@ -65,7 +65,7 @@ impl Judged {
         Self::without_effect(Err(refusal), session)
     }
 
-    pub(crate) fn without_effect(result: AnyAnswer, session: Option<MsgId>) -> Self {
+    pub(crate) fn without_effect(result: Answer, session: Option<MsgId>) -> Self {
         Self {
             keyed: None,
             deadlines: None,
@@ -122,7 +122,7 @@ impl Judged {
         if intent.origin() != WriteOrigin::Forward {
             outcome.replaced = replaced(&list);
         }
-        let result = Ok(AnyReply::Written(outcome));
+        let result = Ok(Reply::Written(outcome));
         let answer = kept(session, &result);
         let meta = || Meta {
             revision: revision.number,
@@ -196,7 +196,7 @@ impl Judged {
     }
 }
 
-fn kept(session: Option<MsgId>, result: &AnyAnswer) -> Option<SessionAnswer> {
+fn kept(session: Option<MsgId>, result: &Answer) -> Option<SessionAnswer> {
     session.map(|MsgId { session, counter }| SessionAnswer {
         session,
         counter,

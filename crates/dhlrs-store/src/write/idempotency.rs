@@ -4,7 +4,7 @@
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_clock::Time;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Extra, Intent, KeySeries, Once, Receipt, Refusal, RefusalKind, Revision,
+    Answer, Extra, Intent, KeySeries, Once, Receipt, Refusal, RefusalKind, Reply, Revision,
     WriteOutcome,
 };
 
@@ -49,7 +49,7 @@ impl<'a> Keyed<'a> {
     }
 
     /// Returns the answer for a key that was used before, or `None` if the key is new.
-    pub(crate) fn repeated(self, head: &Head) -> Option<AnyAnswer> {
+    pub(crate) fn repeated(self, head: &Head) -> Option<Answer> {
         let Some(first) = head.keys.get(&self.once.key) else {
             let message =
                 "this idempotency key is forgotten, because a later key of its series was used";
@@ -64,7 +64,7 @@ impl<'a> Keyed<'a> {
         }
         let mut outcome = WriteOutcome::at(first.revision);
         outcome.receipt = Some(first.receipt.to_string());
-        Some(Ok(AnyReply::Written(outcome)))
+        Some(Ok(Reply::Written(outcome)))
     }
 
     /// Returns the record of the key. `head` already includes the changes of the intent.

@@ -1,9 +1,7 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
 use dhlrs_bag::{Edit, MsgId};
-use dhlrs_wire::{
-    AnyAnswer, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Revision, WriteOrigin,
-};
+use dhlrs_wire::{Answer, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Revision, WriteOrigin};
 
 use crate::durable::answer;
 use crate::request::Caller;
@@ -20,7 +18,7 @@ pub(crate) enum Admission {
     /// The edits are to be validated. If there is a session, it keeps the answer.
     Judge { session: Option<MsgId> },
     /// The intent was validated before. This is its answer, which is released with commit group `ticket`.
-    Answered { ticket: u64, result: AnyAnswer },
+    Answered { ticket: u64, result: Answer },
     /// The intent is refused without being validated, and consumes no session counter.
     Refused(Refusal),
 }
@@ -67,7 +65,7 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission 
 
 /// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never retry an
 /// acknowledged write, and a lock must not get a second holder.
-pub(crate) fn requires_sync(intent: &Intent, result: &AnyAnswer) -> bool {
+pub(crate) fn requires_sync(intent: &Intent, result: &Answer) -> bool {
     let is_held = Extra::ttls(&intent.extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
     let is_consumed = intent
         .edits

@@ -1,6 +1,6 @@
 //! The requests that open and close a session. They are ordered with the writes.
 
-use dhlrs_wire::AnyReply;
+use dhlrs_wire::Reply;
 
 use crate::durable::record::Record;
 use crate::durable::session::Opener;
@@ -18,7 +18,7 @@ pub(crate) fn open_session(state: &mut State, id: RequestId, caller: &Caller, ou
     let opener = Opener::new(&caller.source, neighbour);
     let record = Record::SessionOpened { session, opener };
     state.log_and_replay(record);
-    state.tickets.answer(id, Ok(AnyReply::Session { session }));
+    state.tickets.answer(id, Ok(Reply::Session { session }));
 }
 
 pub(crate) fn close_session(
@@ -39,6 +39,6 @@ pub(crate) fn close_session(
     if state.config.logged {
         state.closed_sessions.push(session);
     }
-    let result = Ok(AnyReply::Done);
+    let result = Ok(Reply::Done);
     out.push(Output::Answer { id, result });
 }

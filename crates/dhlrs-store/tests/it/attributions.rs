@@ -5,7 +5,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_store::{AttributionSource, Recovered, RequestId, Store};
 use dhlrs_store::{Input, Output, Turn};
-use dhlrs_wire::AnyRequest;
+use dhlrs_wire::Request;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 
 use crate::bench::{intent, local, resolvers, set};
@@ -65,7 +65,7 @@ impl Driver {
         self.persist();
     }
 
-    fn ask(&mut self, name: Option<&str>, request: AnyRequest) {
+    fn ask(&mut self, name: Option<&str>, request: Request) {
         self.requests += 1;
         self.step(Input::Request {
             id: RequestId(self.requests.into()),
@@ -79,7 +79,7 @@ impl Driver {
 
     fn write(&mut self, name: Option<&str>) {
         let edit = set("level", i64::from(self.requests));
-        self.ask(name, AnyRequest::write(intent([0; 16], 0, vec![edit])));
+        self.ask(name, Request::write(intent([0; 16], 0, vec![edit])));
     }
 
     /// Logs all tickets. Returns for each span whether it continues the one before it.
@@ -135,7 +135,7 @@ fn no_span_continues_one_of_a_failed_ticket() {
 #[test]
 fn even_a_small_store_reads_its_files_in_another_thread() {
     let mut driver = Driver::new();
-    driver.ask(None, AnyRequest::Attributions(Vec::new()));
+    driver.ask(None, Request::Attributions(Vec::new()));
     assert!(
         driver
             .outputs

@@ -4,7 +4,7 @@ mod members;
 
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_store::{Input, Output, RequestId, Store, StrongInput, StrongOutput, Turn};
-use dhlrs_wire::{AnyReply, AnyRequest, Extra, Refusal, RefusalKind, Reply, Request, Ttl};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply, Request, Ttl};
 
 use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
 
@@ -231,7 +231,7 @@ fn a_branch_lists_the_same_deadlines_whether_it_is_small_or_large() {
                 caller: local(),
                 principal: None,
                 timeout_ms: 1,
-                request: AnyRequest::ExpiringPaths {
+                request: Request::ExpiringPaths {
                     path: path(top),
                     only_held: false,
                 },
@@ -240,7 +240,7 @@ fn a_branch_lists_the_same_deadlines_whether_it_is_small_or_large() {
             bench.store.step(bench.now, input, Turn::Ends, &mut outputs);
             let listed = outputs.iter().find_map(|output| match output {
                 Output::Answer {
-                    result: Ok(AnyReply::ExpiringPaths(lines)),
+                    result: Ok(Reply::ExpiringPaths(lines)),
                     ..
                 } => Some(lines),
                 _ => None,

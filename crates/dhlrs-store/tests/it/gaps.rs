@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Edit;
 use dhlrs_store::ForwardMode;
-use dhlrs_wire::{AnyRequest, BacklogAction};
+use dhlrs_wire::{BacklogAction, Request};
 
 use crate::bench::{config, path, resolvers, set};
 use crate::gateway::{Gateway, Log, Options};
@@ -236,7 +236,7 @@ fn the_centre_lists_a_gap_and_the_admins_decision_survives_restarts_of_both() {
         gateway.centre.restart();
         assert_eq!(gateway.centre.problems(), ["forward_gap"]);
         gateway
-            .ask_centre(AnyRequest::Backlogs {
+            .ask_centre(Request::Backlogs {
                 action,
                 target: None,
             })

@@ -10,9 +10,7 @@ use dhlrs_store::{
     Spool, Store, TopicCursor, TopicOptions, Work,
 };
 use dhlrs_store::{Input, Output, Turn};
-use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, BacklogAction, BacklogReport, Refusal, RefusalKind,
-};
+use dhlrs_wire::{Answer, BacklogAction, BacklogReport, Refusal, RefusalKind, Reply, Request};
 
 use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
 
@@ -125,7 +123,7 @@ pub(crate) struct Gateway {
     /// The values of `now.count` in the topic, by their revisions.
     pub(crate) topic: BTreeMap<u64, i64>,
     topic_cursor: TopicCursor,
-    pub(crate) errands: VecDeque<(ErrandId, AnyRequest)>,
+    pub(crate) errands: VecDeque<(ErrandId, Request)>,
     work: Option<Work>,
     ticket: Option<(u64, Vec<Vec<u8>>, bool)>,
     pub(crate) now: Time,
@@ -297,7 +295,7 @@ impl Gateway {
         }
     }
 
-    fn request(&mut self, request: AnyRequest) {
+    fn request(&mut self, request: Request) {
         self.requests += 1;
         self.step(Input::Request {
             id: RequestId(self.requests),
@@ -310,7 +308,7 @@ impl Gateway {
     }
 
     pub(crate) fn edit(&mut self, edit: GuardedEdit) {
-        self.request(AnyRequest::write(intent([0; 16], 0, vec![edit])));
+        self.request(Request::write(intent([0; 16], 0, vec![edit])));
     }
 
     pub(crate) fn remove(&mut self, at: &str) {
@@ -318,7 +316,7 @@ impl Gateway {
     }
 
     pub(crate) fn ask(&mut self, action: BacklogAction) {
-        self.request(AnyRequest::Backlogs {
+        self.request(Request::Backlogs {
             action,
             target: None,
         });
@@ -358,17 +356,15 @@ impl Gateway {
         }
     }
 
-    pub(crate) fn ask_centre(&mut self, request: AnyRequest) -> AnyAnswer {
-        if let AnyRequest::Writes(intents) = request {
-            let outcome = |intent| match self.ask_centre(AnyRequest::write(intent))? {
-                AnyReply::Written(written) => Ok(written),
+    pub(crate) fn ask_centre(&mut self, request: Request) -> Answer {
+        if let Request::Writes(intents) = request {
+            let outcome = |intent| match self.ask_centre(Request::write(intent))? {
+                Reply::Written(written) => Ok(written),
                 other => panic!("{other:?}"),
             };
-            return Ok(AnyReply::Outcomes(
-                intents.into_iter().map(outcome).collect(),
-            ));
+            return Ok(Reply::Outcomes(intents.into_iter().map(outcome).collect()));
         }
-        if matches!(request, AnyRequest::Gap(_) | AnyRequest::Backlogs { .. }) {
+        if matches!(request, Request::Gap(_) | Request::Backlogs { .. }) {
             return self.ask_centre_port(request);
         }
         let before = number(self.centre.store.published(), "site.count");
@@ -376,10 +372,10 @@ impl Gateway {
         self.centre.outputs.clear();
         let after = number(self.centre.store.published(), "site.count");
         self.arrived.extend(after.filter(|_| after != before));
-        answer.map(AnyReply::from)
+        answer.map(Reply::from)
     }
 
-    fn ask_centre_port(&mut self, request: AnyRequest) -> AnyAnswer {
+    fn ask_centre_port(&mut self, request: Request) -> Answer {
         let mut input = Some(Input::Request {
             id: RequestId(u64::MAX),
             caller: remote(),

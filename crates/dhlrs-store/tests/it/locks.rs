@@ -1,7 +1,7 @@
 //! The queues of locks.
 
 use dhlrs_store::{Input, Output, RequestId, Turn};
-use dhlrs_wire::{AnyReply, AnyRequest, Extra, LockRequest, RefusalKind};
+use dhlrs_wire::{Extra, LockRequest, RefusalKind, Reply, Request};
 
 use crate::bench::{Bench, intent, local, path, set};
 
@@ -29,13 +29,13 @@ fn send(bench: &mut Bench, number: u64, request: LockRequest) -> Answer {
         caller: local(),
         principal: None,
         timeout_ms: 5_000,
-        request: AnyRequest::Lock(Box::new(request)),
+        request: Request::Lock(Box::new(request)),
     };
     let mut outputs = Vec::new();
     (bench.store).step(bench.now, input, Turn::Ends, &mut outputs);
     outputs.into_iter().find_map(|output| match output {
         Output::Answer { result, .. } => Some(match result {
-            Ok(AnyReply::Written(written)) => Ok(written.revision.number),
+            Ok(Reply::Written(written)) => Ok(written.revision.number),
             other => Err(other.unwrap_err().kind()),
         }),
         _ => None,

@@ -7,7 +7,7 @@ mod oracle;
 use asker::{Asker, index, search};
 use dhlrs_store::Input;
 use dhlrs_store::{IndexedField, RequestId};
-use dhlrs_wire::{AnyRequest, RefusalKind, Search};
+use dhlrs_wire::{RefusalKind, Request, Search};
 
 use crate::bench::{Bench, set};
 
@@ -44,7 +44,7 @@ fn an_index_answers_without_a_scan() {
             format!("birds.{first}")
         );
         loop {
-            let id = asker.send(store, AnyRequest::Search(Box::new(search.clone())));
+            let id = asker.send(store, Request::Search(Box::new(search.clone())));
             assert!(asker.work.is_empty(), "{search:?}");
             search.after = asker.result(store, id).after;
             if search.after.is_none() {
@@ -83,7 +83,7 @@ fn an_index_of_fold_serves_conditions_and_sorts() {
     ] {
         let id = asker.send(
             &mut bench.store,
-            AnyRequest::Search(Box::new(search("birds.*", filter, sort))),
+            Request::Search(Box::new(search("birds.*", filter, sort))),
         );
         assert!(asker.work.is_empty(), "{filter}");
         let rows = asker.result(&mut bench.store, id).page.rows;

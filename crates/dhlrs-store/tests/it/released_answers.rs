@@ -11,8 +11,8 @@ use dhlrs_storage::{DataDir, LogPosition, OsVfs, Recovered as Piece, StorageErro
 use dhlrs_store::{Authority, Caller, Config, Keys, Recovered, Replication, RequestId, Store};
 use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Extra, Incarnation, Intent, KeySeries, Once, Receipt, Refusal,
-    RefusalCause, RefusalKind, ReplacedBag, Revision, WriteOutcome,
+    Extra, Incarnation, Intent, KeySeries, Once, Receipt, Refusal, RefusalCause, RefusalKind,
+    ReplacedBag, Reply, Request, Revision, WriteOutcome,
 };
 
 const SHOP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/af13269");
@@ -131,7 +131,7 @@ impl Opened {
             caller,
             principal: None,
             timeout_ms: 5_000,
-            request: AnyRequest::Write(intent),
+            request: Request::Write(intent),
         });
         assert!(self.store.published().get("applied").is_none());
         answer.expect("an answer at once")
@@ -169,9 +169,9 @@ fn shop_key() -> SecretKey {
     SecretKey::from_bytes(std::array::from_fn(byte))
 }
 
-fn outcome(reply: AnyReply) -> WriteOutcome {
+fn outcome(reply: Reply) -> WriteOutcome {
     match reply {
-        AnyReply::Written(outcome) => outcome,
+        Reply::Written(outcome) => outcome,
         other => panic!("{other:?}"),
     }
 }

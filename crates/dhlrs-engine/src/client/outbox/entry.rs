@@ -1,6 +1,6 @@
 //! One write in the outbox, and the effect of refusals on it.
 
-use dhlrs_wire::{AnyAnswer, Extra, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Extra, Refusal, RefusalKind};
 
 use super::{Effect, OwnWrite};
 use crate::requests::origin::Origin;
@@ -92,7 +92,7 @@ impl Entry {
         }
     }
 
-    pub(super) fn answer(mut self, result: AnyAnswer, effects: &mut Vec<Effect>) {
+    pub(super) fn answer(mut self, result: Answer, effects: &mut Vec<Effect>) {
         let Some(caller) = self.caller.take() else {
             return;
         };

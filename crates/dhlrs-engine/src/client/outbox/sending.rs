@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyRequest, WRITES_MAX};
+use dhlrs_wire::{Request, WRITES_MAX};
 
 use super::entry::Entry;
 use super::{ATTEMPT_TIMEOUT_MS, Effect, Session, State};
@@ -69,7 +69,7 @@ impl Session {
         self.state = State::Opening;
         effects.push(Effect::Send {
             attempt: self.attempt(target, AttemptKind::Open),
-            request: AnyRequest::OpenSession,
+            request: Request::OpenSession,
             principal: None,
             timeout_ms: latest.saturating_sub(now.monotonic_ms).max(1),
         });
@@ -103,7 +103,7 @@ fn sending(
     };
     let request = match entries {
         [one] => one.write.clone().into(),
-        _ => AnyRequest::Writes(
+        _ => Request::Writes(
             entries
                 .iter()
                 .map(|entry| entry.write.intent.clone())

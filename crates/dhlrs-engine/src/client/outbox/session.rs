@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind, WriteOutcome};
+use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, WriteOutcome};
 
 use super::entry::{Entry, is_transient, leaves_counter_unused};
 use super::{Effect, ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN, Session, Setback, State};
@@ -40,11 +40,11 @@ impl Session {
         &mut self,
         now: Time,
         target: &StoreAddress,
-        result: AnyAnswer,
+        result: Answer,
         effects: &mut Vec<Effect>,
     ) {
         match result {
-            Ok(AnyReply::Session { session }) => {
+            Ok(Reply::Session { session }) => {
                 self.state = State::Open(session);
                 self.retry_delay.reset();
                 self.last_refusal = None;
@@ -82,7 +82,7 @@ impl Session {
     pub(super) fn note_outcome(
         &mut self,
         counter: u64,
-        result: AnyAnswer,
+        result: Answer,
         effects: &mut Vec<Effect>,
     ) -> Option<Setback> {
         let place = self
@@ -99,7 +99,7 @@ impl Session {
                 return Some(Setback::Refused(refusal));
             }
             Err(refusal) if let RefusalKind::AlreadyApplied { revision } = refusal.kind() => {
-                Ok(AnyReply::Written(WriteOutcome::at(revision)))
+                Ok(Reply::Written(WriteOutcome::at(revision)))
             }
             answer => answer,
         };

@@ -12,7 +12,7 @@ use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{Authority, Replication};
 use dhlrs_wire::access::{AdminReply, KeyLine};
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, BlobReply, Delivery, Intent};
+use dhlrs_wire::{Answer, BlobReply, Delivery, Intent, Reply, Request};
 
 use crate::wires::STREAM;
 
@@ -28,7 +28,7 @@ pub(super) struct Net {
     /// All bytes that the guest has received.
     pub(super) received: Vec<u8>,
     pub(super) deliveries: Vec<Delivery>,
-    answers: BTreeMap<CallId, AnyAnswer>,
+    answers: BTreeMap<CallId, Answer>,
     last_call: u64,
     now_ms: u64,
 }
@@ -139,18 +139,13 @@ impl Net {
     }
 
     pub(super) fn write(&mut self, at: usize, store: &str, edit: Edit) {
-        self.ask(
-            at,
-            at,
-            Some(store),
-            AnyRequest::write(intent([0; 16], edit)),
-        )
-        .unwrap();
+        self.ask(at, at, Some(store), Request::write(intent([0; 16], edit)))
+            .unwrap();
     }
 
     pub(super) fn session(&mut self, from: usize, to: usize, store: &str) -> [u8; 16] {
-        match self.ask(from, to, Some(store), AnyRequest::OpenSession) {
-            Ok(AnyReply::Session { session }) => session,
+        match self.ask(from, to, Some(store), Request::OpenSession) {
+            Ok(Reply::Session { session }) => session,
             _ => [0; 16],
         }
     }
@@ -160,8 +155,8 @@ impl Net {
         from: usize,
         to: usize,
         store: Option<&str>,
-        request: AnyRequest,
-    ) -> AnyAnswer {
+        request: Request,
+    ) -> Answer {
         self.last_call += 1;
         let (call, node, timeout_ms) = (
             CallId(self.last_call),
@@ -172,7 +167,7 @@ impl Net {
         self.input(
             from,
             match (request, store) {
-                (AnyRequest::Watch(watch), Some(store)) => Input::Watch {
+                (Request::Watch(watch), Some(store)) => Input::Watch {
                     call,
                     target: dhlrs_path::StoreAddress::new(node, store),
                     watch: *watch,

@@ -6,9 +6,8 @@ use dhlrs_clock::Stamp;
 use dhlrs_path::Path;
 use dhlrs_wire::access::AdminRequest;
 use dhlrs_wire::{
-    AnyRequest as R, BacklogAction, BlobRequest, ControlRequest, DraftsRequest, Extra,
-    HistoryRequest, Intent, Kinds, LiveSearch, PageCursor, Read, ReadTree, Search, Selection, View,
-    Watch,
+    BacklogAction, BlobRequest, ControlRequest, DraftsRequest, Extra, HistoryRequest, Intent,
+    Kinds, LiveSearch, PageCursor, Read, ReadTree, Request as R, Search, Selection, View, Watch,
 };
 
 use super::net::{FAR, OTHER, intent, key, set};

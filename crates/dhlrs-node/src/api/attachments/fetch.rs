@@ -9,7 +9,7 @@ use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobHash, BlobId, Outline, PIECE_BYTES};
 use dhlrs_json::FoundConflict;
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind, View};
+use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request, View};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
@@ -344,7 +344,7 @@ impl Patience {
         handle: &StoreHandle,
         request: BlobRequest,
     ) -> Result<Call, Error> {
-        let request = AnyRequest::Blob(Box::new(request));
+        let request = Request::Blob(Box::new(request));
         // The piece queues behind the pieces in flight, and each of them may take the full time limit.
         let patience = self.limit.saturating_mul(PIECES_UNDER_WAY as u32 + 1);
         handle.begin(request, patience).await
@@ -367,7 +367,7 @@ impl Patience {
             answered = Ok(late);
         }
         match answered {
-            Ok(Ok(AnyReply::Blob(reply))) => Ok(*reply),
+            Ok(Ok(Reply::Blob(reply))) => Ok(*reply),
             Ok(Ok(_)) => Err(Error::unexpected()),
             Ok(Err(error)) => Err(error),
             Err(_) => {

@@ -2,7 +2,7 @@
 
 use dhlrs_path::Path;
 use dhlrs_reducer::FieldRecords;
-use dhlrs_wire::{AnyReply, AnyRequest, PrunedBlobs, RefusalKind};
+use dhlrs_wire::{PrunedBlobs, RefusalKind, Reply, Request};
 
 use crate::api::read::ReadBuilder;
 use crate::api::request::{RequestOptions, request_builder};
@@ -52,12 +52,8 @@ impl PruneAttachmentsBuilder {
             return Err(error);
         }
         let dry_run = self.dry_run;
-        match self
-            .options
-            .send(AnyRequest::PruneBlobs { dry_run })
-            .await?
-        {
-            AnyReply::PrunedBlobs(pruned) => Ok(pruned),
+        match self.options.send(Request::PruneBlobs { dry_run }).await? {
+            Reply::PrunedBlobs(pruned) => Ok(pruned),
             _ => Err(Error::unexpected()),
         }
     }

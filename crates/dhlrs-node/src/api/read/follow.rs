@@ -10,7 +10,7 @@ use std::time::Duration;
 use dhlrs_bag::{ChangeKind, Value};
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::{ParsePathError, Path, Step};
-use dhlrs_wire::{AnyReply, AnyRequest, RefusalKind, View};
+use dhlrs_wire::{RefusalKind, Reply, Request, View};
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, unfold};
@@ -37,8 +37,8 @@ impl StoreHandle {
     /// `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn is_resolved(&self, path: Path<'static>, timeout: Duration) -> Result<bool, Error> {
-        match self.ask(AnyRequest::IsResolved { path }, timeout).await? {
-            AnyReply::IsResolved(is_resolved) => Ok(is_resolved),
+        match self.ask(Request::IsResolved { path }, timeout).await? {
+            Reply::IsResolved(is_resolved) => Ok(is_resolved),
             _ => Err(Error::unexpected()),
         }
     }

@@ -10,7 +10,7 @@ use std::vec;
 
 use dhlrs_bag::{Bag, Branch, BranchBuilder, Edit};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyRequest, Note, Page, PageCursor, ReadRow, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{Note, Page, PageCursor, ReadRow, Refusal, RefusalKind, Request, Revision};
 use futures_util::FutureExt;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
@@ -140,7 +140,7 @@ impl RowStream {
             let (handle, timeout) = (self.handle.clone(), self.timeout);
             // Prefetch the page only if the driver's queue has room now.
             let begun = handle
-                .begin(AnyRequest::NextPage(cursor), timeout)
+                .begin(Request::NextPage(cursor), timeout)
                 .now_or_never()
                 .and_then(Result::ok);
             NextPage {
@@ -203,7 +203,7 @@ async fn fetch(
     loop {
         let answer = match begun.take() {
             Some(mut call) => call.answer().await,
-            None => handle.ask(AnyRequest::NextPage(cursor), timeout).await,
+            None => handle.ask(Request::NextPage(cursor), timeout).await,
         };
         match answer {
             // Requesting a page twice is safe.

@@ -11,7 +11,7 @@ use dhlrs_engine::CallId;
 use dhlrs_engine::Input;
 use dhlrs_path::{ParsePathError, StoreName};
 use dhlrs_wire::{
-    AnyReply, Delivery, Kinds, LiveSearch, Note, NoteKind, Refusal, RefusalKind, Revision,
+    Delivery, Kinds, LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Revision,
     RevisionFrom, Selection, Watch as WatchRequest, WatchedChanges,
 };
 use futures_util::Stream;
@@ -228,7 +228,7 @@ async fn begin(
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
     match begun.ok_or_else(Error::closed)?? {
-        AnyReply::Watching { from, .. } => {
+        Reply::Watching { from, .. } => {
             stream.from = Some(from);
             Ok(stream)
         }

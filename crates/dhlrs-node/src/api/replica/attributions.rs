@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyReply, AnyRequest, Attribution, EventRow, HISTORY_ROWS_MAX, HistoryCursor};
+use dhlrs_wire::{Attribution, EventRow, HISTORY_ROWS_MAX, HistoryCursor, Reply, Request};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -46,10 +46,10 @@ impl AttributionsBuilder {
         for page in self.events.chunks(HISTORY_ROWS_MAX) {
             match self
                 .options
-                .send(AnyRequest::Attributions(page.to_vec()))
+                .send(Request::Attributions(page.to_vec()))
                 .await?
             {
-                AnyReply::Attributions(found) if found.len() == page.len() => all.extend(found),
+                Reply::Attributions(found) if found.len() == page.len() => all.extend(found),
                 _ => return Err(Error::unexpected()),
             }
         }

@@ -2,7 +2,7 @@
 
 use dhlrs_feed::{Capability, EventId};
 use dhlrs_identity::PublicKey;
-use dhlrs_wire::{AnyReply, AnyRequest, ControlRequest, ControlStatus};
+use dhlrs_wire::{ControlRequest, ControlStatus, Reply, Request};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -67,9 +67,9 @@ impl ControlBuilder {
     async fn ask(self) -> Result<ControlStatus, Error> {
         let (mut rows, mut after) = (Vec::new(), None);
         loop {
-            let request = AnyRequest::Control(Box::new(ControlRequest::Show { after }));
+            let request = Request::Control(Box::new(ControlRequest::Show { after }));
             let mut page = match self.options.send(request).await? {
-                AnyReply::Control(page) => *page,
+                Reply::Control(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
             rows.append(&mut page.rows);
@@ -93,9 +93,9 @@ request_builder! {
 
 impl DecideBuilder {
     async fn ask(self) -> Result<(), Error> {
-        let request = AnyRequest::Control(Box::new(self.request));
+        let request = Request::Control(Box::new(self.request));
         match self.options.send(request).await? {
-            AnyReply::Done => Ok(()),
+            Reply::Done => Ok(()),
             _ => Err(Error::unexpected()),
         }
     }

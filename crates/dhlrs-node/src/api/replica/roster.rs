@@ -1,6 +1,6 @@
 //! The other replicas that the node of a store knows.
 
-use dhlrs_wire::{AnyReply, AnyRequest, KnownReplica};
+use dhlrs_wire::{KnownReplica, Reply, Request};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -33,12 +33,12 @@ impl RosterBuilder {
             .as_millis()
             .try_into()
             .unwrap_or(u64::MAX);
-        let request = AnyRequest::Roster(address.store().clone());
+        let request = Request::Roster(address.store().clone());
         let mut sent = shared
             .request(address.node().clone(), None, request, timeout_ms)
             .await?;
         match sent.answer().await {
-            Ok(AnyReply::Roster(rows)) => Ok(rows),
+            Ok(Reply::Roster(rows)) => Ok(rows),
             Ok(_) => Err(Error::unexpected()),
             Err(error) => Err(error),
         }

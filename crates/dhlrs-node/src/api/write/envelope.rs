@@ -9,7 +9,7 @@ use dhlrs_engine::Write;
 use dhlrs_json::document::WriteOptions;
 use dhlrs_json::dots_note;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, Extra, Note, NoteKind, RevisionFrom, WriteOutcome};
+use dhlrs_wire::{Extra, Note, NoteKind, Reply, RevisionFrom, WriteOutcome};
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::api::write::part::Parts;
@@ -160,7 +160,7 @@ impl Envelope {
         let mut call = self.handle.shared.begin(true, input).await?;
         drop(turn);
         match call.answer().await? {
-            AnyReply::Written(written) => {
+            Reply::Written(written) => {
                 if let Some(newest) = self.handle.acknowledged_revision() {
                     newest.fetch_max(written.revision.number, Ordering::Relaxed);
                 }

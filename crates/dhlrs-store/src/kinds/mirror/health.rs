@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_wire::status_view::{HealthGrade, MirrorLink, MirrorView, STATUS};
-use dhlrs_wire::{AnyAnswer, PartPhase, Problem, ProblemKind, Read, ReadTree, views};
+use dhlrs_wire::{Answer, PartPhase, Problem, ProblemKind, Read, ReadTree, views};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::answer_trees::{Shown, clamped};
@@ -140,7 +140,7 @@ impl Mirror {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> AnyAnswer {
+    ) -> Answer {
         match &read.tree {
             ReadTree::Reduced(name) if name.as_str() == STATUS => {}
             ReadTree::Reduced(name) => {

@@ -3,11 +3,11 @@
 use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ChangedRow, ChangesPage, Revision};
+use dhlrs_wire::{Answer, ChangedRow, ChangesPage, Reply, Request, Revision};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::difference::TreeDifference;
-use crate::kinds::mirror::{Answer, Mirror, Phase};
+use crate::kinds::mirror::{Mirror, PendingAnswer, Phase};
 use crate::planted::MirrorFault;
 
 use crate::port::{Output, Outputs};
@@ -46,7 +46,7 @@ struct Collected {
 
 impl Mirror {
     pub(super) fn ask(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
-        let first = AnyRequest::Changes {
+        let first = Request::Changes {
             path: self.path.clone(),
             since: self.since,
         };
@@ -75,7 +75,7 @@ impl Mirror {
     fn send(
         &mut self,
         state: &mut State,
-        request: AnyRequest,
+        request: Request,
         (sent_ms, collected): (u64, Option<Collected>),
         out: &mut Outputs,
     ) {
@@ -113,7 +113,7 @@ impl Mirror {
         state: &mut State,
         now: Time,
         errand: ErrandId,
-        answer: AnyAnswer,
+        answer: Answer,
         out: &mut Outputs,
     ) {
         let Some(asking) = self.answered(errand) else {
@@ -133,14 +133,14 @@ impl Mirror {
         state: &mut State,
         now: Time,
         asking: Asking,
-        reply: AnyReply,
+        reply: Reply,
         out: &mut Outputs,
     ) -> Result<(), String> {
         let Asking {
             sent_ms, collected, ..
         } = asking;
         let taken = match (reply, collected) {
-            (AnyReply::Changes(mut answer), None) => self
+            (Reply::Changes(mut answer), None) => self
                 .note_upstream(state, std::mem::take(&mut answer.mirrors))
                 .and_then(|()| {
                     let at_ms = sent_ms.saturating_add(answer.held_ms).min(now.monotonic_ms);
@@ -162,9 +162,9 @@ impl Mirror {
                         false => Err(unfit()),
                     }
                 }),
-            (AnyReply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
+            (Reply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
             (
-                AnyReply::NoChangesYet {
+                Reply::NoChangesYet {
                     why,
                     is_behind,
                     mirrors,
@@ -185,7 +185,7 @@ impl Mirror {
         if rows.is_empty() && next.is_some() {
             return Err(unfit());
         }
-        let next = next.map(AnyRequest::NextChanges);
+        let next = next.map(Request::NextChanges);
         self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
@@ -194,7 +194,7 @@ impl Mirror {
         &mut self,
         state: &mut State,
         (sent_ms, mut collected): (u64, Collected),
-        (rows, next): (Vec<ChangedRow>, Option<AnyRequest>),
+        (rows, next): (Vec<ChangedRow>, Option<Request>),
         out: &mut Outputs,
     ) -> Result<(), String> {
         collected.bytes += rows
@@ -252,7 +252,7 @@ impl Mirror {
             source.up_to_date = Some(up_to_date);
             out.push(Output::Shown(source));
         }
-        self.phase = Phase::Writing(Answer {
+        self.phase = Phase::Writing(PendingAnswer {
             is_logged: is_full || !intents.is_empty(),
             intents: intents.into(),
             revision,

@@ -14,7 +14,7 @@ mod trees;
 mod views;
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyReply, Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
 use self::lanes::{Asked, Lane, Running};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
@@ -171,13 +171,13 @@ impl Replicated {
             KindRequest::Feeds { after } => {
                 let mut status = self.feeds_page(cx, now, after);
                 status.state_hash = self.replica.state_hash();
-                Ok(AnyReply::Feeds(status))
+                Ok(Reply::Feeds(status))
             }
             KindRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
             KindRequest::History(request) => Ok(self.siblings_page(cx.state, &request)),
             KindRequest::Attributions(events) => {
                 let found = cx.state.attributions.find_in_memory(&events);
-                found.map(AnyReply::Attributions)
+                found.map(Reply::Attributions)
             }
             KindRequest::SignedAttributions(wanted) => Ok(self
                 .replica
@@ -208,16 +208,16 @@ impl Replicated {
             }
             Ok(Computed::Feeds(status, hashes)) => {
                 self.replica.reducer.return_hashes(hashes);
-                AnyReply::Feeds(status)
+                Reply::Feeds(status)
             }
-            Ok(Computed::History(page)) => AnyReply::History(Box::new(page)),
-            Ok(Computed::Attributions(found)) => AnyReply::Attributions(found),
-            Ok(Computed::SignedAttributions(found)) => AnyReply::SignedAttributions(Some(found)),
+            Ok(Computed::History(page)) => Reply::History(Box::new(page)),
+            Ok(Computed::Attributions(found)) => Reply::Attributions(found),
+            Ok(Computed::SignedAttributions(found)) => Reply::SignedAttributions(Some(found)),
             Ok(Computed::Pages(pages)) => {
                 let page = cx
                     .reads
                     .first_of(now, &running.caller, running.revision, pages);
-                AnyReply::Page(Box::new(page))
+                Reply::Page(Box::new(page))
             }
             Ok(Computed::Checkpoint {
                 mark,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, Path, StoreName};
-use dhlrs_wire::{AnyAnswer, AnyReply, EDITS_MAX, Extra, Refusal, RevisionFrom};
+use dhlrs_wire::{Answer, EDITS_MAX, Extra, Refusal, Reply, RevisionFrom};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::ruled::RULES_NODE;
@@ -171,14 +171,14 @@ impl Leading {
     pub(super) fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &AnyAnswer),
+        (errand, result): (ErrandId, &Answer),
         out: &mut Outputs,
     ) -> bool {
         let Some((_, steps)) = self.in_flight.take_if(|(own, _)| *own == errand) else {
             return false;
         };
         let refusal = match result {
-            Ok(AnyReply::Written(written)) if written.refusals.is_empty() => {
+            Ok(Reply::Written(written)) if written.refusals.is_empty() => {
                 self.counts.1 += steps;
                 if self.phase == Phase::Fencing {
                     self.doubt = Some(UpToDate::aged(now.monotonic_ms, 0));
@@ -186,7 +186,7 @@ impl Leading {
                 }
                 return true;
             }
-            Ok(AnyReply::Written(written)) => written.refusals.first(),
+            Ok(Reply::Written(written)) => written.refusals.first(),
             other => other.as_ref().err(),
         };
         let (store, why) = (&self.store, refusal.map_or("no answer", Refusal::message));

@@ -8,7 +8,7 @@ use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::status_view::STATUS;
-use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection, views};
+use dhlrs_wire::{Answer, Read, ReadTree, Refusal, RefusalKind, Selection, views};
 
 use crate::kinds::answer_trees::{Shown, number};
 use crate::kinds::ruled::analysis::Analysis;
@@ -53,7 +53,7 @@ impl Ruled {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> AnyAnswer {
+    ) -> Answer {
         let ReadTree::Reduced(question) = &read.tree else {
             let message = "a rule store has no history: it shows the current conclusions only";
             return Err(Refusal::new(RefusalKind::Unsupported, message));

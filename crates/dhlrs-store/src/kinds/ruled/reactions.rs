@@ -6,7 +6,7 @@ use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
-use dhlrs_wire::{AnyAnswer, AnyReply, RefusalKind};
+use dhlrs_wire::{Answer, RefusalKind, Reply};
 
 use crate::kinds::Concluded;
 use crate::kinds::ruled::{Happened, Ruled, WaitingCall};
@@ -192,7 +192,7 @@ impl Ruled {
     pub(crate) fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &AnyAnswer),
+        (errand, result): (ErrandId, &Answer),
         out: &mut Outputs,
     ) {
         if (self.leading.as_mut()).is_some_and(|own| own.answered(now, (errand, result), out)) {
@@ -202,7 +202,7 @@ impl Ruled {
             return;
         }
         let outcome = match result {
-            Ok(AnyReply::Written(written)) => Outcome::Written {
+            Ok(Reply::Written(written)) => Outcome::Written {
                 revision: written.revision.number,
             },
             Ok(_) => Outcome::Unavailable,

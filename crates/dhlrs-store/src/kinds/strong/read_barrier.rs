@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_wire::AnyRequest;
+use dhlrs_wire::Request;
 
 use crate::port::Outputs;
 use crate::port::strong::StrongOutput;
@@ -27,7 +27,7 @@ pub(crate) enum Held {
         caller: Caller,
         /// Monotonic time in ms at which the caller stops waiting.
         deadline_ms: u64,
-        request: AnyRequest,
+        request: Request,
     },
     /// A mirror's poll, and the time in ms for which it has waited for a change.
     Question(Question, u64),

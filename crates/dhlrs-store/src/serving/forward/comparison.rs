@@ -8,8 +8,8 @@ use dhlrs_bag::{Attributes, Edit, GuardedEdit, Snapshot, SubscriberId, Value};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, EDITS_MAX, FORWARD_REPAIR, Page, PageCursor, Read, ReadRow,
-    ReadTree, Refusal, RefusalKind, Selection, View,
+    Answer, EDITS_MAX, FORWARD_REPAIR, Page, PageCursor, Read, ReadRow, ReadTree, Refusal,
+    RefusalKind, Reply, Request, Selection, View,
 };
 
 use crate::config::Forward;
@@ -103,17 +103,12 @@ impl Comparison {
         }
     }
 
-    pub(super) fn request(
-        &mut self,
-        now: Time,
-        copy_id: SubscriberId,
-        outlet: &Outlet,
-    ) -> AnyRequest {
+    pub(super) fn request(&mut self, now: Time, copy_id: SubscriberId, outlet: &Outlet) -> Request {
         self.has_asked = true;
         match &self.stage {
             Stage::Reading(None) => read(self.selection()),
-            Stage::Reading(Some(cursor)) => AnyRequest::NextPage(*cursor),
-            Stage::Opening => AnyRequest::OpenSession,
+            Stage::Reading(Some(cursor)) => Request::NextPage(*cursor),
+            Stage::Opening => Request::OpenSession,
             Stage::Writing {
                 session,
                 counter,
@@ -131,7 +126,7 @@ impl Comparison {
                     stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
                     cause: vec![copy_id],
                 };
-                AnyRequest::write(message.intent(*session, *counter))
+                Request::write(message.intent(*session, *counter))
             }
         }
     }
@@ -149,10 +144,10 @@ impl Comparison {
     }
 
     /// Handles the target's answer. `newest` is the store's currently published tree.
-    pub(super) fn take_answer(&mut self, answer: AnyAnswer, newest: &Snapshot) -> Outcome {
+    pub(super) fn take_answer(&mut self, answer: Answer, newest: &Snapshot) -> Outcome {
         match (&self.stage, answer) {
-            (Stage::Reading(_), Ok(AnyReply::Page(page))) => self.take_page(&page, newest),
-            (Stage::Opening, Ok(AnyReply::Session { session })) => self.next_message(session, 1),
+            (Stage::Reading(_), Ok(Reply::Page(page))) => self.take_page(&page, newest),
+            (Stage::Opening, Ok(Reply::Session { session })) => self.next_message(session, 1),
             (
                 &Stage::Writing {
                     session, counter, ..
@@ -160,7 +155,7 @@ impl Comparison {
                 answer,
             ) => {
                 let refusal = match answer {
-                    Ok(AnyReply::Written(written)) => written.refusals.into_iter().next(),
+                    Ok(Reply::Written(written)) => written.refusals.into_iter().next(),
                     Ok(_) => None,
                     Err(refusal) => match refusal.kind() {
                         RefusalKind::AlreadyApplied { .. } => None,
@@ -276,8 +271,8 @@ impl Comparison {
 }
 
 /// Returns a read of stored values, without the descendants of the selected bag nodes.
-pub(super) fn read(selection: Selection) -> AnyRequest {
-    AnyRequest::Read(Box::new(Read {
+pub(super) fn read(selection: Selection) -> Request {
+    Request::Read(Box::new(Read {
         selection,
         depth: 0,
         view: View::Stored,

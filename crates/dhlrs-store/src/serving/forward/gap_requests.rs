@@ -1,6 +1,6 @@
 //! The requests of an admin that repair or dismiss gaps.
 
-use dhlrs_wire::{AnyAnswer, AnyReply, BacklogAction, BacklogReport, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, BacklogAction, BacklogReport, Refusal, RefusalKind, Reply};
 
 use crate::durable::gap::{Foreign, Goal};
 use crate::port::Outputs;
@@ -16,7 +16,7 @@ impl Forwarding<'_> {
         action: BacklogAction,
         target: Option<&str>,
         out: &mut Outputs,
-    ) -> AnyAnswer {
+    ) -> Answer {
         let now = self.forwards.now;
         let mut reports = self.forwards.backlogs(now, &self.state.head);
         let outlets = reports.len();
@@ -50,7 +50,7 @@ impl Forwarding<'_> {
         self.pump_forwards(out);
         let mut reports = self.forwards.backlogs(now, &self.state.head);
         reports.extend(incoming.iter().map(|(_, gap)| gap.report()));
-        Ok(AnyReply::Backlogs(
+        Ok(Reply::Backlogs(
             places
                 .iter()
                 .filter_map(|place| reports.get(*place))

@@ -1,7 +1,7 @@
 //! Begins, ends and drives all forwards of a store.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::AnyAnswer;
+use dhlrs_wire::Answer;
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
@@ -149,7 +149,7 @@ impl Forwarding<'_> {
         })
     }
 
-    pub(crate) fn errand_done(&mut self, id: ErrandId, result: AnyAnswer, out: &mut Outputs) {
+    pub(crate) fn errand_done(&mut self, id: ErrandId, result: Answer, out: &mut Outputs) {
         if let Some((place, errand)) = self.forwards.errands.remove(&id)
             && let Some(mut sending) = self.sending(place, out)
         {

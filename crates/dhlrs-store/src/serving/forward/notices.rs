@@ -1,6 +1,6 @@
 //! Reports a forward's gap to its target, and executes the action that an admin has marked it for there.
 
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, GapNotice, RefusalKind};
+use dhlrs_wire::{Answer, GapNotice, RefusalKind, Reply, Request};
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::gap::Goal;
@@ -70,10 +70,10 @@ impl Sending<'_> {
             cause,
             is_repairing,
         };
-        self.ask(Errand::Notice, AnyRequest::Gap(Box::new(notice)));
+        self.ask(Errand::Notice, Request::Gap(Box::new(notice)));
     }
 
-    pub(super) fn notice_answered(&mut self, result: &AnyAnswer) {
+    pub(super) fn notice_answered(&mut self, result: &Answer) {
         let notices = &mut self.running.notices;
         notices.is_in_flight = false;
         let is_refused = matches!(result, Err(refusal) if refusal.kind() == RefusalKind::Denied);
@@ -82,7 +82,7 @@ impl Sending<'_> {
         }
         let pause_ms = if is_refused { REFUSED_MS } else { NOTICE_MS };
         notices.repeat_at(self.now.monotonic_ms + pause_ms);
-        if let Ok(AnyReply::Gap(Some(action))) = result
+        if let Ok(Reply::Gap(Some(action))) = result
             && self.state.is_open()
         {
             self.settle(*action);

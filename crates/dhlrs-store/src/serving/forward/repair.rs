@@ -1,6 +1,6 @@
 //! Detects that a forward's target differs from its source, and schedules the comparisons that repair the target.
 
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind, Revision, Selection};
+use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request, Revision, Selection};
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
@@ -174,8 +174,8 @@ impl Sending<'_> {
     }
 
     /// Handles the answer to a probe. `seen` is the newest revision that the target had reported before the probe.
-    pub(super) fn probe_answered(&mut self, seen: Option<Revision>, result: &AnyAnswer) {
-        let Ok(AnyReply::Page(page)) = result else {
+    pub(super) fn probe_answered(&mut self, seen: Option<Revision>, result: &Answer) {
+        let Ok(Reply::Page(page)) = result else {
             self.running.mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_RETRY_MS);
             return;
         };
@@ -252,7 +252,7 @@ impl Sending<'_> {
         is_free
     }
 
-    pub(super) fn comparison_answered(&mut self, id: ErrandId, result: AnyAnswer) {
+    pub(super) fn comparison_answered(&mut self, id: ErrandId, result: Answer) {
         let mending = &mut self.running.mending;
         let (Some(_), Some(comparison)) = (
             mending.errand.take_if(|own| *own == id),
@@ -261,7 +261,7 @@ impl Sending<'_> {
             return;
         };
         let revision = match &result {
-            Ok(AnyReply::Written(written)) => Some(written.revision),
+            Ok(Reply::Written(written)) => Some(written.revision),
             _ => None,
         };
         let task = comparison.task;
@@ -304,7 +304,7 @@ impl Sending<'_> {
     fn end_comparison(&mut self, task: Task, difference: Option<String>) {
         let comparison = self.running.mending.comparison.as_ref();
         if let Some(session) = comparison.and_then(Comparison::session) {
-            self.ask(Errand::Comparison, AnyRequest::CloseSession { session });
+            self.ask(Errand::Comparison, Request::CloseSession { session });
         }
         self.running.mending.cancel();
         let outlet = &mut self.running.outlet;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request};
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
@@ -104,7 +104,7 @@ impl Sending<'_> {
     fn send(&mut self) {
         let Some(session) = self.cursor().and_then(|cursor| cursor.session) else {
             self.running.opening = true;
-            self.ask(Errand::Open, AnyRequest::OpenSession);
+            self.ask(Errand::Open, Request::OpenSession);
             return;
         };
         // A crash before this commit group is on disk would make the store forget the session, so nothing is sent in
@@ -120,8 +120,8 @@ impl Sending<'_> {
             let first = intents.first().map_or(0, |intent| intent.msg_id.counter);
             let count = intents.len();
             let request = match intents.pop_if(|_| count == 1) {
-                Some(alone) => AnyRequest::write(alone),
-                None => AnyRequest::Writes(intents),
+                Some(alone) => Request::write(alone),
+                None => Request::Writes(intents),
             };
             self.ask(
                 Errand::Messages {
@@ -134,7 +134,7 @@ impl Sending<'_> {
         }
     }
 
-    pub(super) fn ask(&mut self, purpose: Errand, request: AnyRequest) -> ErrandId {
+    pub(super) fn ask(&mut self, purpose: Errand, request: Request) -> ErrandId {
         let errand = self.state.next_errand();
         self.errands.insert(errand, (self.place, purpose));
         let target = self.running.forward.to.store().clone();
@@ -147,7 +147,7 @@ impl Sending<'_> {
         errand
     }
 
-    pub(super) fn answered(&mut self, id: ErrandId, errand: Errand, result: AnyAnswer) {
+    pub(super) fn answered(&mut self, id: ErrandId, errand: Errand, result: Answer) {
         match errand {
             Errand::Open => self.session_answered(result),
             // These counters belong to a session that was abandoned.
@@ -159,14 +159,12 @@ impl Sending<'_> {
         }
     }
 
-    fn session_answered(&mut self, result: AnyAnswer) {
+    fn session_answered(&mut self, result: Answer) {
         if !std::mem::take(&mut self.running.opening) {
             return;
         }
         match result {
-            Ok(AnyReply::Session { session }) if self.state.is_open() => {
-                self.begin_session(session)
-            }
+            Ok(Reply::Session { session }) if self.state.is_open() => self.begin_session(session),
             // While the log is read again, the session cannot be logged. Another session is opened later.
             Ok(_) => self.running.pause(self.now, None),
             Err(refusal) => {
@@ -205,16 +203,16 @@ impl Sending<'_> {
         running.log_cursor(self.state);
     }
 
-    fn messages_answered(&mut self, first: u64, count: usize, result: AnyAnswer) {
+    fn messages_answered(&mut self, first: u64, count: usize, result: Answer) {
         let window = &mut self.running.window;
         match result {
-            Ok(AnyReply::Outcomes(outcomes)) if outcomes.len() == count => {
+            Ok(Reply::Outcomes(outcomes)) if outcomes.len() == count => {
                 window.note_shared_answer(self.now.monotonic_ms, first, count);
                 for (counter, outcome) in (first..).zip(outcomes) {
-                    self.message_answered(counter, outcome.map(AnyReply::Written));
+                    self.message_answered(counter, outcome.map(Reply::Written));
                 }
             }
-            Ok(AnyReply::Written(_) | AnyReply::Done) | Err(_) if count == 1 => {
+            Ok(Reply::Written(_) | Reply::Done) | Err(_) if count == 1 => {
                 self.message_answered(first, result)
             }
             // The request has failed as a whole. On a retry, the target ignores the messages that it has already applied.
@@ -234,7 +232,7 @@ impl Sending<'_> {
         }
     }
 
-    fn message_answered(&mut self, counter: u64, result: AnyAnswer) {
+    fn message_answered(&mut self, counter: u64, result: Answer) {
         let Some(cursor) = self.cursor() else { return };
         let Some(flight) = self.running.window.find(counter) else {
             return;
@@ -247,7 +245,7 @@ impl Sending<'_> {
         let to = &self.running.forward.to;
         let mut warn = |text| self.out.push(Output::Warning(text));
         let refused = match &result {
-            Ok(AnyReply::Written(written)) => {
+            Ok(Reply::Written(written)) => {
                 for refusal in &written.refusals {
                     warn(format!("{to} refused a forwarded change: {refusal}"));
                 }
@@ -285,7 +283,7 @@ impl Sending<'_> {
         if refused > 0 && self.running.outlet.mode == ForwardMode::Exact {
             self.running.outlet.open_gap(GapCause::Refused);
         }
-        if let Ok(AnyReply::Written(written)) = result {
+        if let Ok(Reply::Written(written)) = result {
             self.note_target(written.revision);
         }
         self.running.note_success();

@@ -6,7 +6,7 @@ use dhlrs_bag::Attributes;
 use dhlrs_clock::Time;
 use dhlrs_store::{IndexedField, RequestId, Store, StrongInput, StrongOutput, Work};
 use dhlrs_store::{Input, Output, Turn};
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, LiveSearch, Search, Searched};
+use dhlrs_wire::{Answer, LiveSearch, Reply, Request, Search, Searched};
 
 use crate::bench::{Bench, remote};
 
@@ -36,7 +36,7 @@ pub(super) fn index(store: &mut Store, pattern: &str, fields: &[&str]) {
 #[derive(Default)]
 pub(super) struct Asker {
     pub(super) work: VecDeque<Work>,
-    pub(super) answers: BTreeMap<RequestId, AnyAnswer>,
+    pub(super) answers: BTreeMap<RequestId, Answer>,
     /// The tokens of the live queries that have got a notice since their last search.
     pub(super) outdated: BTreeSet<u64>,
     pub(super) warnings: Vec<String>,
@@ -76,7 +76,7 @@ impl Asker {
         });
     }
 
-    pub(super) fn send(&mut self, store: &mut Store, request: AnyRequest) -> RequestId {
+    pub(super) fn send(&mut self, store: &mut Store, request: Request) -> RequestId {
         let id = self.next_id();
         self.requests += 1;
         self.step(
@@ -97,7 +97,7 @@ impl Asker {
             token: self.next_id().0,
             search,
         };
-        let id = self.send(store, AnyRequest::WatchSearch(Box::new(live.clone())));
+        let id = self.send(store, Request::WatchSearch(Box::new(live.clone())));
         self.answers.remove(&id).unwrap().unwrap();
         self.outdated.insert(live.token);
         live
@@ -105,11 +105,11 @@ impl Asker {
 
     pub(super) fn again(&mut self, store: &mut Store, live: &LiveSearch) -> RequestId {
         self.outdated.remove(&live.token);
-        self.send(store, AnyRequest::SearchAgain(Box::new(live.clone())))
+        self.send(store, Request::SearchAgain(Box::new(live.clone())))
     }
 
     pub(super) fn find(&mut self, store: &mut Store, search: &Search) -> Searched {
-        let id = self.send(store, AnyRequest::Search(Box::new(search.clone())));
+        let id = self.send(store, Request::Search(Box::new(search.clone())));
         self.result(store, id)
     }
 
@@ -119,12 +119,12 @@ impl Asker {
             let worked = self.work.pop_front().unwrap().run().unwrap();
             self.step(store, Input::Worked(worked));
         }
-        let AnyReply::Searched(mut searched) = self.answers.remove(&id).unwrap().unwrap() else {
+        let Reply::Searched(mut searched) = self.answers.remove(&id).unwrap().unwrap() else {
             panic!("no result")
         };
         while let Some(cursor) = searched.page.next {
-            let id = self.send(store, AnyRequest::NextPage(cursor));
-            let AnyReply::Page(page) = self.answers.remove(&id).unwrap().unwrap() else {
+            let id = self.send(store, Request::NextPage(cursor));
+            let Reply::Page(page) = self.answers.remove(&id).unwrap().unwrap() else {
                 panic!("no page")
             };
             searched.page.rows.extend(page.rows);

@@ -6,7 +6,7 @@ use dhlrs_bag::{
 use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_store::Input;
 use dhlrs_store::{Derived, RequestId, Store, StrongInput, StrongOutput};
-use dhlrs_wire::{AnyReply, AnyRequest, LiveSearch, Search, Searched};
+use dhlrs_wire::{LiveSearch, Reply, Request, Search, Searched};
 
 use super::asker::{Asker, index};
 use super::oracle::{FIELDS, Query, any_value, lines};
@@ -77,7 +77,7 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
         let (leading, following) = (&mut Law::new(seed, leader), &mut Law::new(seed, follower));
         let mut lead = 1;
         tell(leading, leader, StrongInput::Leads { lead });
-        let opened = leading.asker.send(leader, AnyRequest::OpenSession);
+        let opened = leading.asker.send(leader, Request::OpenSession);
         while let Some(StrongOutput::Propose { records, .. }) = leading.asker.strong.pop() {
             let committed = || StrongInput::Committed {
                 lead,
@@ -86,7 +86,7 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
             tell(following, follower, committed());
             tell(leading, leader, committed());
         }
-        let Ok(AnyReply::Session { session }) = leading.asker.answers[&opened] else {
+        let Ok(Reply::Session { session }) = leading.asker.answers[&opened] else {
             panic!("no session")
         };
         let mut counter = 1;
@@ -122,7 +122,7 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
             };
             leading
                 .asker
-                .send(leader, AnyRequest::write(intent(session, counter, edits)));
+                .send(leader, Request::write(intent(session, counter, edits)));
             leading.check(leader);
             following.check(follower);
         }

@@ -5,7 +5,7 @@ use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, BlobReply, DraftCause, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, BlobReply, DraftCause, Refusal, RefusalKind, Reply, Request};
 
 use crate::durable::mark_checkpoint::{join, outline, part};
 use crate::durable::record::Merged;
@@ -87,7 +87,7 @@ fn ask_for_checkpoint(
     out.push(Output::Errand {
         errand,
         target: from.clone(),
-        request: AnyRequest::MarkCheckpoint { mark, piece },
+        request: Request::MarkCheckpoint { mark, piece },
         timeout_ms: PIECE_TIMEOUT_MS,
     });
     errand
@@ -167,7 +167,7 @@ impl Replicated {
         cx: &mut ReplicaContext<'_>,
         now: Time,
         errand: ErrandId,
-        result: &AnyAnswer,
+        result: &Answer,
         out: &mut Outputs,
     ) {
         let Some(joining) = self.joining.take_if(|joining| joining.errand == errand) else {
@@ -186,10 +186,10 @@ impl Replicated {
         cx: &mut ReplicaContext<'_>,
         now: Time,
         mut joining: Joining,
-        result: &AnyAnswer,
+        result: &Answer,
         out: &mut Outputs,
     ) -> bool {
-        let (Ok(AnyReply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
+        let (Ok(Reply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
             (result, joining.mark.record())
         else {
             return false;
@@ -317,7 +317,7 @@ impl Replicated {
                 }
             },
         };
-        let result = result.map(|reply| AnyReply::Blob(Box::new(reply)));
+        let result = result.map(|reply| Reply::Blob(Box::new(reply)));
         out.push(Output::Answer { id, result });
     }
 

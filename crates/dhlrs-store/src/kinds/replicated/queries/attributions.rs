@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_wire::{AnyReply, AttributionsWanted};
+use dhlrs_wire::{AttributionsWanted, Reply};
 
 use crate::kinds::replicated::replica::Replica;
 use crate::port::attribution::AttributionSource;
@@ -23,9 +23,9 @@ impl Replica {
         &self,
         own: &Attributions,
         wanted: &AttributionsWanted,
-    ) -> AnyReply {
+    ) -> Reply {
         if !own.is_shared {
-            return AnyReply::SignedAttributions(None);
+            return Reply::SignedAttributions(None);
         }
         let mut page = SignedPage::new(&self.replication.keys, self.id, wanted);
         if let Some((_, after)) = wanted
@@ -35,6 +35,6 @@ impl Replica {
         {
             page.sign(own.after(*after));
         }
-        AnyReply::SignedAttributions(Some(page.attributions))
+        Reply::SignedAttributions(Some(page.attributions))
     }
 }

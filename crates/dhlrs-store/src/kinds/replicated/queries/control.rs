@@ -8,8 +8,8 @@ use dhlrs_feed::{
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow,
-    ControlStanding, ControlStatus, Refusal, RefusalCause, RefusalKind,
+    Answer, AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow, ControlStanding,
+    ControlStatus, Refusal, RefusalCause, RefusalKind, Reply,
 };
 
 use crate::durable::record::Merged;
@@ -28,10 +28,10 @@ impl Replicated {
         caller: &Caller,
         request: ControlRequest,
         out: &mut Outputs,
-    ) -> AnyAnswer {
+    ) -> Answer {
         if let ControlRequest::Show { after } = request {
             let status = self.replica.control_status(cx.state, after)?;
-            return Ok(AnyReply::Control(Box::new(status)));
+            return Ok(Reply::Control(Box::new(status)));
         }
         let root = *self.replica.asked_log()?.root();
         let keeper = self.replica.replication.keeper.as_ref();
@@ -68,7 +68,7 @@ impl Replicated {
             }
             ControlRequest::Adopt { number, id } => self.adopt(cx, now, number, id, out)?,
         }
-        Ok(AnyReply::Done)
+        Ok(Reply::Done)
     }
 
     fn grant(

@@ -4,8 +4,8 @@ use dhlrs_bag::Meta;
 use dhlrs_clock::Time;
 use dhlrs_feed::{EventDot, Payload};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest,
-    EventVerdict, FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind,
+    Answer, DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest, EventVerdict,
+    FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply,
 };
 
 use crate::durable::record::{RECORD_BYTES_MAX, Record};
@@ -26,7 +26,7 @@ impl Replicated {
         now: Time,
         caller: &Caller,
         request: DraftsRequest,
-    ) -> AnyAnswer {
+    ) -> Answer {
         if !matches!(request, DraftsRequest::List { .. })
             && self.replica.caller_grant(caller)?.is_some()
         {
@@ -52,7 +52,7 @@ impl Replicated {
                 Drafts::Dropped { drafts }
             }
         };
-        Ok(AnyReply::Drafts(Box::new(drafts)))
+        Ok(Reply::Drafts(Box::new(drafts)))
     }
 
     fn list_drafts(&self, state: &State, after: Option<EventDot>) -> Drafts {

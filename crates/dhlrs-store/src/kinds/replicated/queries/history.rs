@@ -5,8 +5,8 @@ use dhlrs_feed::{Cell, HomePath};
 use dhlrs_path::{Path, Query, Step};
 use dhlrs_reducer::Logged;
 use dhlrs_wire::{
-    AnyReply, EventAction, EventRow, EventVerdict, HISTORY_ROWS_MAX, HistoryCursor, HistoryPage,
-    HistoryRequest, PAGE_BYTES_MAX,
+    EventAction, EventRow, EventVerdict, HISTORY_ROWS_MAX, HistoryCursor, HistoryPage,
+    HistoryRequest, PAGE_BYTES_MAX, Reply,
 };
 
 use crate::kinds::replicated::Replicated;
@@ -34,13 +34,13 @@ impl Replicated {
         })
     }
 
-    pub(super) fn siblings_page(&self, state: &State, request: &HistoryRequest) -> AnyReply {
+    pub(super) fn siblings_page(&self, state: &State, request: &HistoryRequest) -> Reply {
         let (replica, bag) = (&self.replica, &state.head.bag);
         let node = home_of(replica, bag, &request.path.without_query());
         let rows = node
             .iter()
             .flat_map(|node| siblings(replica, bag, node, request));
-        AnyReply::History(Box::new(page(rows, request.limit)))
+        Reply::History(Box::new(page(rows, request.limit)))
     }
 }
 

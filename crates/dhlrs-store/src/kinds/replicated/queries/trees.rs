@@ -6,8 +6,7 @@ use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Read, ReadRow, ReadTree, Refusal, RefusalKind, Revision, Selection, View,
-    views,
+    Answer, Read, ReadRow, ReadTree, Refusal, RefusalKind, Reply, Revision, Selection, View, views,
 };
 
 use crate::kinds::replicated::queries::SHORT_READ_ITEMS_MAX;
@@ -46,7 +45,7 @@ impl Replicated {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> AnyAnswer {
+    ) -> Answer {
         let tree = self
             .replica
             .named_view(&cx.state.head.bag, view_name(&read)?, &read)?;
@@ -54,7 +53,7 @@ impl Replicated {
         let page = cx
             .reads
             .first_of(now, caller, revision, whole_pages(read, tree, revision));
-        Ok(AnyReply::Page(Box::new(page)))
+        Ok(Reply::Page(Box::new(page)))
     }
 
     pub(super) fn other_tree(&self, state: &State, read: Read) -> Result<LongRead, Refusal> {
