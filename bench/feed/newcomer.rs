@@ -9,7 +9,9 @@ use dhlrs_feed::{Cell, FeedLinkId, HomePath, LinkOptions, Payload, StoreId, Tree
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey, Signer};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_sim::{Author, run_message};
-use dhlrs_store::{Authority, Config, Gossip, Input, Keys, Neighbour, Output, Replication, Store};
+use dhlrs_store::{
+    Authority, Config, Gossip, Input, Keys, Neighbour, Output, Replication, Store, Turn,
+};
 
 use crate::Timer;
 use crate::program::Wrong;
@@ -82,15 +84,21 @@ impl Pair {
             monotonic_ms: self.ms,
         };
         let mut outputs = Vec::new();
-        self.stores[at].handle(now, input, &mut outputs);
+        self.stores[at].step(now, input, Turn::Ends, &mut outputs);
         for output in outputs {
-            if let Output::Gossip {
-                link: link @ BETWEEN,
-                bytes,
-            } = output
-            {
-                self.inputs
-                    .push_back((1 - at, Gossip::Received { link, bytes }));
+            match output {
+                Output::Gossip {
+                    link: link @ BETWEEN,
+                    bytes,
+                } => self
+                    .inputs
+                    .push_back((1 - at, Gossip::Received { link, bytes })),
+                Output::Work(work) => {
+                    if let Some(worked) = work.run() {
+                        self.handle(at, Input::Worked(worked));
+                    }
+                }
+                _ => {}
             }
         }
     }

@@ -8,7 +8,7 @@ use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
 use dhlrs_path::Path;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{
-    Authority, Caller, Config, Input, Keys, Output, Recovered, Replication, RequestId, Store,
+    Authority, Caller, Config, Input, Keys, Output, Recovered, Replication, RequestId, Store, Turn,
 };
 use dhlrs_wire::{Intent, Request};
 
@@ -196,6 +196,7 @@ impl Process {
             stamp: Stamp::ZERO,
             cause: Vec::new(),
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         self.ask(Request::Write(Box::new(intent)))
     }
@@ -205,6 +206,7 @@ impl Process {
         self.now.monotonic_ms += 100;
         self.requests += 1;
         self.handle(Input::Request {
+            principal: None,
             id: RequestId(self.requests),
             caller: Caller::own(self.store.address().node().clone()),
             timeout_ms: 60_000,
@@ -218,13 +220,14 @@ impl Process {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
             let mut outputs = Vec::new();
-            self.store.handle(self.now, input, &mut outputs);
+            self.store.step(self.now, input, Turn::Ends, &mut outputs);
             for output in outputs {
                 match output {
                     Output::Persist { ticket, .. } => inputs.push(Input::Durable { ticket }),
                     Output::Checkpoint { .. } => {
                         inputs.push(Input::Checkpointed { is_written: true });
                     }
+                    Output::Work(work) => inputs.extend(work.run().map(Input::Worked)),
                     Output::Answer { result, .. } => {
                         result.map_err(|refusal| refusal.to_string())?;
                     }

@@ -126,6 +126,7 @@ pub(crate) fn message_bytes(value: &str) -> (usize, usize) {
         stamp: Stamp::ZERO,
         cause: Vec::new(),
         emitted: Vec::new(),
+        extras: Vec::new(),
     };
     let request = Message::Request(Box::new(RequestMessage {
         id: 10_000,
@@ -134,16 +135,14 @@ pub(crate) fn message_bytes(value: &str) -> (usize, usize) {
         store: Some("main".parse().unwrap()),
         hops: 16,
         timeout_ms: 5_000,
+        principal: None,
         request: Request::Write(Box::new(intent)),
     }));
-    let written = WriteOutcome {
-        revision: Revision {
-            incarnation: Incarnation(u64::MAX),
-            number: 10_000,
-        },
-        skipped: 0,
-        first_skipped: Vec::new(),
-    };
+    let mut written = WriteOutcome::at(Revision {
+        incarnation: Incarnation(u64::MAX),
+        number: 10_000,
+    });
+    written.changed = Some(true);
     let reply = Message::Reply {
         id: 10_000,
         result: Ok(Box::new(Reply::Written(written))),

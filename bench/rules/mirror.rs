@@ -3,8 +3,8 @@
 use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Caller, Config, ErrandId, Input, Mirroring, Output, RequestId, Store};
-use dhlrs_wire::{EDITS_MAX, Intent, Request};
+use dhlrs_store::{Caller, Config, ErrandId, Input, Mirroring, Output, RequestId, Store, Turn};
+use dhlrs_wire::{EDITS_MAX, Intent, Reply, Request};
 
 use crate::Wrong;
 use crate::timer::Timer;
@@ -79,14 +79,16 @@ impl Pair {
             stamp: Stamp::ZERO,
             cause: Vec::new(),
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         let write = Input::Request {
+            principal: None,
             id: RequestId(self.requests),
             caller: self.caller.clone(),
             timeout_ms: 1_000,
             request: Request::Write(Box::new(intent)),
         };
-        self.exchange(write.into(), false)
+        self.exchange(write, false)
     }
 
     /// Passes questions and answers on until the original holds a question.
@@ -99,7 +101,7 @@ impl Pair {
             } else {
                 &mut self.original
             };
-            store.handle(Time::default(), input, &mut outputs);
+            store.step(Time::default(), input, Turn::Ends, &mut outputs);
             for output in outputs {
                 match output {
                     Output::Errand {
@@ -113,6 +115,7 @@ impl Pair {
                         let (id, caller) = (RequestId(self.requests), self.caller.clone());
                         next = Some((
                             Input::Request {
+                                principal: None,
                                 id,
                                 caller,
                                 timeout_ms,
@@ -121,10 +124,18 @@ impl Pair {
                             false,
                         ));
                     }
-                    Output::Reply { reply, .. } => {
+                    Output::Answer {
+                        result: Ok(reply), ..
+                    } if !matches!(reply, Reply::Written(_)) => {
                         self.bytes += dhlrs_codec::encode(&reply, usize::MAX)?.len();
                         let errand = self.asked.take().ok_or("an answer without a question")?;
-                        next = Some((Input::ErrandReply { errand, reply }, true));
+                        next = Some((
+                            Input::ErrandDone {
+                                errand,
+                                result: Ok(reply),
+                            },
+                            true,
+                        ));
                     }
                     _ => {}
                 }

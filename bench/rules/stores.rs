@@ -6,7 +6,7 @@ use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Caller, Config, Input, Output, RequestId, Ruling, Store};
+use dhlrs_store::{Caller, Config, Input, Output, RequestId, Ruling, Store, Turn};
 use dhlrs_wire::{Intent, Reply, Request};
 
 use crate::Wrong;
@@ -60,8 +60,12 @@ impl Stores {
         }
         own.write(edits)?;
         let source = own.shop.source().ok_or("the shop is not open")?;
-        own.desk
-            .handle(Time::default(), Input::Source(source), &mut Vec::new());
+        own.desk.step(
+            Time::default(),
+            Input::Source(Box::new(source)),
+            Turn::Ends,
+            &mut Vec::new(),
+        );
         Ok(own)
     }
 
@@ -80,22 +84,26 @@ impl Stores {
             stamp: Stamp::ZERO,
             cause: Vec::new(),
             emitted: Vec::new(),
+            extras: Vec::new(),
         };
         let request = Input::Request {
+            principal: None,
             id: RequestId(self.requests),
             caller: Caller::own(self.node.clone()),
             timeout_ms: 1_000,
             request: Request::Write(Box::new(intent)),
         };
         let mut outputs = Vec::new();
-        self.shop.handle(Time::default(), request, &mut outputs);
+        self.shop
+            .step(Time::default(), request, Turn::Ends, &mut outputs);
         let mut is_written = false;
         for output in outputs {
             match output {
                 Output::Answer { result, .. } => is_written = matches!(result?, Reply::Written(_)),
                 Output::Shown(source) => {
-                    let input = Input::Source(*source);
-                    self.desk.handle(Time::default(), input, &mut Vec::new());
+                    let input = Input::Source(source);
+                    self.desk
+                        .step(Time::default(), input, Turn::Ends, &mut Vec::new());
                 }
                 _ => {}
             }
