@@ -7,7 +7,6 @@ use dhlrs_path::ParsePathError;
 
 /// Why a request was refused. The reply contains the name of the class in its `err` field.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-#[non_exhaustive]
 pub enum ErrorClass {
     /// Either the node has a resolver that the request neither replaces nor removes, or the request passes parameters
     /// to a node that has no resolver.

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The bag line protocol: each line is one JSON request, and gets one JSON reply.
 //!
 //! This is the scripting interface of a bag. It uses the vocabulary of Genro Bag, so that tests can run random

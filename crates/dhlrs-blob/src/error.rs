@@ -30,7 +30,6 @@ impl Error for ParseHashError {}
 
 /// The reason why an outline is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OutlineErrorKind {
     /// The blob is larger than [`BLOB_BYTES_MAX`]. Split the file into several blobs.
     TooLarge,

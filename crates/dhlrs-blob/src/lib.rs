@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Content-addressed blobs: a store refers to them by BLAKE3 hash, and they are transferred separately, in pieces.
 //!
 //! An [`Outline`] lists the hash of each piece of a blob. The outline is verified against the blob's hash and size, and

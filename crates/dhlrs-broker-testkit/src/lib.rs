@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Starts, stops and finds NATS, Redis and Kafka servers for tests.
 //!
 //! ```no_run
@@ -39,13 +41,11 @@ pub use endpoint::Endpoint;
 pub use error::BrokerError;
 pub use home::{BROKERS_VARIABLE, Home};
 pub use kind::{Kind, REQUIRE_VARIABLE};
-#[doc(hidden)]
 pub use network::{NEEDS_SHARED_NETWORK, OWN_NETWORK_VARIABLE, require_shared_network};
 pub use ports::free_ports;
 pub use process::{Process, Signal};
 pub use program::find_program;
 pub use server::{READY_SECONDS_MAX, Server};
 pub use setup::Setup;
-#[doc(hidden)]
 pub use skip::{SKIPPED, skip, skip_without};
 pub use state::{Entry, Started, State};

@@ -6,13 +6,11 @@ use std::thread;
 use crate::find_program;
 
 /// The beginning of the line that [`skip`] prints.
-#[doc(hidden)]
 pub const SKIPPED: &str = "skipped: ";
 
 /// Prints that the calling test is skipped, and why. `cargo xtask test` counts and lists these tests.
 ///
 /// Call it on the test's own thread, which has the test's name.
-#[doc(hidden)]
 pub fn skip(why: &str) {
     let test = thread::current();
     // The test harness may be in the middle of a line.
@@ -22,7 +20,6 @@ pub fn skip(why: &str) {
 }
 
 /// Calls [`skip`] and returns `true` if one of these programs is not installed.
-#[doc(hidden)]
 #[must_use]
 pub fn skip_without(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|name| find_program(name).is_none());

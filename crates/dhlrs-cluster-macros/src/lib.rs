@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The attribute `#[actor]` of `dhlrs-cluster`. Use it from there, or as `dhlrs::cluster::actor`.
 
 mod expand;

@@ -4,7 +4,6 @@ use core::fmt;
 
 /// Why an input was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum DecodeErrorKind {
     /// The input is longer than the caller allows; nothing was read.
     TooLarge,
@@ -122,7 +121,6 @@ fn truncate(text: &mut String) {
 
 /// Why a value was not encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum EncodeErrorKind {
     /// The encoding is longer than the caller allows.
     TooLarge,

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Postcard serialisation with limits: bounded output, and safe decoding of untrusted input.
 //!
 //! ```

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! A TCP connection to the first of several addresses that answers.
 //!
 //! ```

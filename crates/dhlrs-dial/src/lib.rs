@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Helpers for clients: connect to one of a server's addresses, and explain errors in its TLS certificate.
 //!
 //! ```
@@ -19,5 +21,4 @@ mod provider;
 pub use ca_file::ca_file;
 pub use certificate::{defect, distrust, explained};
 pub use dhlrs_connect::{ADDRESSES_MAX, NEXT_ADDRESS_MS, Unreached, connect};
-#[doc(hidden)]
 pub use provider::ensure_tls_provider;

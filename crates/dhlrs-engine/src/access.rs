@@ -15,7 +15,6 @@ pub(crate) use limit::Limit;
 pub(crate) use scope_filter::Sight;
 
 /// The parsed content of an access file.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct AccessList {
     keys: BTreeMap<PublicKey, Trust>,

@@ -73,7 +73,6 @@ impl Engine {
     }
 
     /// Handles one input and appends the resulting outputs, in the order in which the driver must execute them.
-    #[doc(hidden)]
     pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
         let router = Router {
             now,
@@ -166,7 +165,6 @@ impl Engine {
     }
 
     /// Adds a store that was created by [`Store::ruled`] or a related constructor.
-    #[doc(hidden)]
     pub fn add_rules(&mut self, store: Store) {
         self.stores.expect_rules();
         self.add_store(store);
@@ -193,7 +191,6 @@ impl Engine {
     /// # Errors
     ///
     /// The errors of [`Store::strong`].
-    #[doc(hidden)]
     pub fn open_strong(
         &mut self,
         config: dhlrs_store::Config,
@@ -212,14 +209,12 @@ impl Engine {
         self.stores.get(name)
     }
 
-    #[doc(hidden)]
     pub fn stores(&self) -> impl Iterator<Item = &Store> {
         self.stores.iter().map(|(_, store)| store)
     }
 
     /// Returns each neighbour that can send the signed attributions of a store, with the id of its link, and whether the
     /// link is slow.
-    #[doc(hidden)]
     #[must_use]
     pub fn attribution_links(
         &self,
@@ -237,7 +232,6 @@ impl Engine {
     }
 
     /// Registers the functions of the process with their options. Call it after the stores were added.
-    #[doc(hidden)]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.stores.know_functions(functions);
     }
@@ -250,32 +244,27 @@ impl Engine {
 
     /// Refuses all requests from neighbours except reads, so that this process signs only its own writes. Replicated
     /// events are still accepted.
-    #[doc(hidden)]
     pub const fn refuse_writes_of_neighbours(&mut self) {
         self.requests.neighbours_only_read = true;
     }
 
     /// Sets the maximum number of links. A single key must leave a tenth of the links for other keys.
-    #[doc(hidden)]
     pub const fn limit_links(&mut self, links: usize) {
         self.peers.limit_links(links);
     }
 
     /// Treats processes with this key as members of the cluster, like those with this process's key. The admission must
     /// allow the key too. Call it before the first input.
-    #[doc(hidden)]
     pub const fn set_other_member_key(&mut self, key: dhlrs_identity::PublicKey) {
         self.peers.set_other_member_key(key);
     }
 
     /// Limits the memory of all stores. Call it before the first input.
-    #[doc(hidden)]
     pub const fn limit_memory(&mut self, limit: MemoryLimit) {
         self.stores.limit_memory(limit);
     }
 
     /// Estimates the memory of all stores.
-    #[doc(hidden)]
     #[must_use]
     pub fn memory(&self) -> MemoryReport {
         self.stores.memory()
@@ -289,26 +278,22 @@ impl Engine {
 
     /// Makes the peer of this outgoing connection pass the same admission check as incoming peers. Call it before the
     /// first frame.
-    #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         self.peers.require_admission(link);
     }
 
     /// Refuses the peer of a connection unless the access file lists the peer's key. Call it before the first frame.
-    #[doc(hidden)]
     pub fn require_listing(&mut self, link: LinkId) {
         self.peers.require_listing(link);
     }
 
     /// Returns the principals that a holder's keys would map to, both on loopback and on other connections.
-    #[doc(hidden)]
     #[must_use]
     pub fn principals_of(&self, holder: &Holder) -> Vec<(PublicKey, Arc<Principal>)> {
         self.peers.principals_of(holder)
     }
 
     /// Whether the key may connect under some name.
-    #[doc(hidden)]
     #[must_use]
     pub fn admits_key(&self, key: &PublicKey) -> bool {
         self.peers.admits_key(key)
@@ -316,7 +301,6 @@ impl Engine {
 
     /// Returns the processes that need no additional link: neighbours, and processes reached through a neighbour that
     /// has a replica of every replicated store.
-    #[doc(hidden)]
     pub fn reached(&self) -> impl Iterator<Item = &NodeName> {
         let has_all = |neighbour| {
             let mut replicated = self
@@ -332,13 +316,11 @@ impl Engine {
     }
 
     /// Restores the last [`Output::Names`] of a previous run.
-    #[doc(hidden)]
     pub fn recall_names(&mut self, names: impl IntoIterator<Item = KnownName>) {
         self.replication.names.restore(names);
     }
 
     /// Restores the last [`Output::Roster`] of a previous run. Without this call, the engine never emits that output.
-    #[doc(hidden)]
     pub fn recall_roster(&mut self, rows: Vec<dhlrs_wire::KnownReplica>) {
         self.replication.roster.restore(rows);
     }

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! A whole dhlrs process as a sans-IO state machine: stores, links, names, routes, requests and streams.
 //!
 //! An [`Engine`] accepts inputs and returns instructions. Its driver handles sockets, files and timers, and runs the
@@ -40,6 +42,11 @@
 //!
 //! The engine is deterministic. It uses no IO, clock or random source, so the same inputs produce the same outputs.
 
+#![expect(
+    missing_docs,
+    reason = "an inner crate documents only what a name cannot say"
+)]
+
 mod access;
 mod blobs;
 mod client;
@@ -63,13 +70,8 @@ pub use replication::topic_sync::checkpoints::checkpoint_records;
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use requests::pending::PENDING_OF_PEER_MAX;
 
-// Exported for the other crates of this workspace.
-#[doc(hidden)]
 pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
-#[doc(hidden)]
 pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
 
-#[doc(hidden)]
 pub use access::AccessList;
-#[doc(hidden)]
 pub use stores::budget::{MemoryLimit, MemoryReport};

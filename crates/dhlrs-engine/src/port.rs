@@ -32,7 +32,6 @@ pub struct CallId(pub u64);
 /// An event that the driver reports to the engine.
 ///
 /// Each call by this process's own code gets exactly one [`Output::Answer`], unless it is cancelled first.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
     /// An event on a connection.
@@ -204,7 +203,6 @@ impl Write {
 }
 
 /// An instruction to the driver. Execute instructions in the order in which the engine emits them.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
     /// Append a frame to the send queue of a connection.

@@ -302,7 +302,7 @@ impl Replication {
 
 impl GossipLink {
     fn send(&self, router: &mut Router<'_>, store: [u8; 32], bytes: Vec<u8>) {
-        let message = Message::Gossip { store, bytes }.into();
+        let message = Message::Gossip { store, bytes };
         router
             .peers
             .try_send(router.now, &self.peer, &message, router.out);

@@ -5,7 +5,6 @@ use std::time::Duration;
 use dhlrs_wire::Ttl;
 
 /// Parses `500ms`, `5s`, `5`, `2m`, `1h` or `30d`. `None`: the string is not a duration between 1 ms and 365 days.
-#[doc(hidden)]
 #[must_use]
 pub fn duration(text: &str) -> Option<Duration> {
     let (number, unit) = text.split_at(

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The JSON formats that the command line and HTTP share: rows, history, status, errors and transactions.
 //!
 //! ```
@@ -7,11 +9,15 @@
 //!
 //! This crate does no IO. `dhlrs-bag` converts trees to and from JSON.
 
+#![expect(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "an inner crate documents only what a name cannot say"
+)]
+
 mod change_log;
 mod conflicts;
-#[doc(hidden)]
 pub mod difference;
-#[doc(hidden)]
 pub mod document;
 mod dots;
 mod duration;
@@ -20,7 +26,6 @@ mod listing;
 
 mod names;
 mod outcome;
-#[doc(hidden)]
 pub mod query;
 mod replicas;
 mod roster;
@@ -43,18 +48,10 @@ pub use transaction::{
     TransactionError, amount_from_json, amount_of_float, check_edit, sum_from_json,
 };
 
-// For the other crates of this workspace.
-#[doc(hidden)]
 pub use change_log::{history_bound, logged_change_json};
-#[doc(hidden)]
 pub use dots::dots_note;
-#[doc(hidden)]
 pub use duration::duration;
-#[doc(hidden)]
 pub use outcome::{note_value, notes_member, outcome_json};
-#[doc(hidden)]
 pub use replicas::{attributed_event_json, moment, moment_or_age};
-#[doc(hidden)]
 pub use roster::roster_value;
-#[doc(hidden)]
 pub use status::{backlog_value, last_message_age};

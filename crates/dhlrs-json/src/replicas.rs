@@ -67,7 +67,6 @@ pub fn event_json(row: &EventRow, names: &Names) -> String {
 }
 
 /// Like [`event_json`], with `principal` and `reason` where they are known.
-#[doc(hidden)]
 #[must_use]
 pub fn attributed_event_json(row: &EventRow, names: &Names, attribution: &Attribution) -> String {
     let known: String = [
@@ -142,7 +141,6 @@ pub fn time_text(wall_ms: u64) -> String {
 
 /// Like [`moment`], but also accepts an age such as `10m`. The unit is required, because a bare number could be meant as a
 /// revision.
-#[doc(hidden)]
 #[must_use]
 pub fn moment_or_age(text: &str, now: std::time::Duration) -> Option<Stamp> {
     moment(text).or_else(|| {
@@ -155,7 +153,6 @@ pub fn moment_or_age(text: &str, now: std::time::Duration) -> Option<Stamp> {
 }
 
 /// Parses a hybrid logical timestamp. An RFC 3339 time yields the last timestamp of its millisecond.
-#[doc(hidden)]
 #[must_use]
 pub fn moment(text: &str) -> Option<Stamp> {
     text.parse().ok().or_else(|| {

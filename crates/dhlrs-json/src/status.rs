@@ -52,7 +52,6 @@ pub fn status_value(status: &Status) -> Json {
 }
 
 /// Returns the backlog of a forward or a publication.
-#[doc(hidden)]
 #[must_use]
 pub fn backlog_value(backlog: &BacklogReport) -> Json {
     json!({

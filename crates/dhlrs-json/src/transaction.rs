@@ -245,7 +245,6 @@ pub fn amount_from_json(json: &str) -> Result<Value, TransactionError> {
 }
 
 /// Converts the amount of an `add` step to the decimal that it prints as, with at most 28 places. `None`: it is too large.
-#[doc(hidden)]
 #[must_use]
 pub fn amount_of_float(float: f64) -> Option<Value> {
     let exact = float
@@ -256,7 +255,6 @@ pub fn amount_of_float(float: f64) -> Option<Value> {
 }
 
 /// Parses the result of an add, as a store has written it.
-#[doc(hidden)]
 #[must_use]
 pub fn sum_from_json(json: &str) -> Option<Value> {
     match content(json).ok()? {

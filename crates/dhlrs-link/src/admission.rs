@@ -43,32 +43,27 @@ impl Admission {
     }
 
     /// Reserves a name for a key, which may use other names too.
-    #[doc(hidden)]
     pub fn reserve(&mut self, name: NodeName, key: PublicKey) {
         self.names.entry(name).or_default().insert(key);
     }
 
     /// Allows a key of the access file.
-    #[doc(hidden)]
     pub fn list(&mut self, key: PublicKey) {
         self.allow(key, None);
         self.listed.insert(key);
     }
 
     /// Marks a key as removed, so that open listeners no longer admit the key automatically.
-    #[doc(hidden)]
     pub fn note_removed(&mut self, key: PublicKey) {
         self.removed.insert(key);
     }
 
     /// Tells unlisted keys to connect again later, instead of denying them.
-    #[doc(hidden)]
     pub const fn mark_provisional(&mut self) {
         self.is_provisional = true;
     }
 
     /// The keys for which a name is reserved.
-    #[doc(hidden)]
     pub fn keys_named(&self, name: &NodeName) -> impl Iterator<Item = &PublicKey> {
         self.names.get(name).into_iter().flatten()
     }
@@ -90,7 +85,6 @@ impl Admission {
     }
 
     /// Whether the key may connect under some name.
-    #[doc(hidden)]
     #[must_use]
     pub fn admits_key(&self, key: &PublicKey) -> bool {
         self.admits_any || self.keys.contains_key(key)

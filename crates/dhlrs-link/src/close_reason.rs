@@ -13,7 +13,6 @@ pub enum Party {
 
 /// The reason why a connection ended. Callers use the reason to decide whether to reconnect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum EndingKind {
     /// One side no longer needs the connection. The session ended too.
     Done,
@@ -114,7 +113,6 @@ pub(crate) const OUSTED: &str = "another process with this name and key took ove
 
 impl Ending {
     /// Whether the peer closed the connection in favour of another process with our name and key.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_ousted(&self) -> bool {
         (self.by, self.kind) == (Party::Peer, EndingKind::Replaced) && &*self.message == OUSTED

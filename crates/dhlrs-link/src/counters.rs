@@ -2,7 +2,6 @@
 
 /// Counters of connections and of errors that were handled, since the start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counters {
     /// Connections that were established.
     pub established: u64,

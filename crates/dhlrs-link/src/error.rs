@@ -50,7 +50,6 @@ impl core::error::Error for MissingError {}
 
 /// The reason why a message was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SendErrorKind {
     /// There is no link session with this peer.
     NoSession,

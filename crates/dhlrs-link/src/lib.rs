@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! A reliable link to one peer. It authenticates the peer and delivers messages in order and without duplicates, even across
 //! reconnections.
 //!
@@ -112,11 +114,8 @@ pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
 pub use version::VERSION;
 
-// Exported for the other crates of this workspace.
-#[doc(hidden)]
 pub use config::{
     ACK_DELAY_MS_MAX, IN_FLIGHT_FRAMES_LOSSY_MAX, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
     SESSION_SHARE_BYTES, SESSIONS_BYTES_MAX,
 };
-#[doc(hidden)]
 pub use traffic::Traffic;

@@ -92,7 +92,6 @@ impl Links {
 
     /// Returns the bytes that distinguish one run of a peer's process from the next. `None`: there is no session with
     /// the peer.
-    #[doc(hidden)]
     #[must_use]
     pub fn incarnation_of(&self, peer: &Peer) -> Option<[u8; 16]> {
         Some(*self.sessions.get(peer)?.peer_incarnation())
@@ -134,7 +133,6 @@ impl Links {
 
     /// Applies the admission check for incoming peers to the peer of this outgoing connection. Call this before the
     /// first frame.
-    #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
             connection.needs_admission = true;
@@ -142,19 +140,17 @@ impl Links {
     }
 
     /// Sets the maximum number of sessions. A single key cannot use all sessions: a tenth is left for other keys.
-    #[doc(hidden)]
     pub const fn limit_sessions(&mut self, sessions: usize) {
         (self.config.sessions_max, self.key_sessions_max) = (sessions, sessions - sessions / 10);
     }
 
-    #[doc(hidden)]
+    /// The maximum number of sessions.
     #[must_use]
     pub const fn sessions_max(&self) -> usize {
         self.config.sessions_max
     }
 
     /// Refuses the peer of a connection unless the access file lists the peer's key. Call this before the first frame.
-    #[doc(hidden)]
     pub fn require_listing(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
             connection.needs_listing = true;
@@ -162,7 +158,6 @@ impl Links {
     }
 
     /// Ends the connection and the session with a peer, so that the peer receives none of the queued messages.
-    #[doc(hidden)]
     pub fn dismiss(
         &mut self,
         now: Time,

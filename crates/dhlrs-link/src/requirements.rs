@@ -24,7 +24,6 @@ impl Default for Requirements {
 
 /// The properties that a link adds to a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Additions {
     /// Sequence numbers and cumulative acknowledgements. Unacknowledged messages are sent again on the next channel.
     pub acknowledgement: bool,
@@ -36,7 +35,6 @@ pub struct Additions {
 
 /// A required property that a channel lacks and that the link cannot add.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Missing {
     /// Frames that are long enough for the longest message. The link does not fragment messages.
     FrameBytes {

@@ -5,7 +5,6 @@ use dhlrs_clock::Time;
 use crate::{LinkId, LinkOutput, Links, Peer};
 
 /// Traffic counters of one link session, in both directions.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Size in bytes of the messages that the peer has acknowledged.
@@ -23,7 +22,6 @@ pub struct Traffic {
 impl Links {
     /// Records that the channel has transferred part of a frame. Call this about once a second during the transfer. The
     /// progress shows that the peer is alive, but does not extend the handshake timeout.
-    #[doc(hidden)]
     pub fn advanced(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
         let Some(connection) = self.connections.get_mut(&link) else {
             return;
@@ -44,14 +42,12 @@ impl Links {
     }
 
     /// Monotonic time in ms of the last sign of life of a peer. `None`: the peer is not connected.
-    #[doc(hidden)]
     #[must_use]
     pub fn heard_ms(&self, peer: &Peer) -> Option<u64> {
         Some(self.connections.get(&self.link(peer)?)?.heard_ms)
     }
 
     /// Pings a peer, if it is connected.
-    #[doc(hidden)]
     pub fn ping(&mut self, now: Time, peer: &Peer, outputs: &mut Vec<LinkOutput>) {
         if let Some(link) = self.link(peer) {
             self.ask(now, link, outputs);
@@ -59,7 +55,6 @@ impl Links {
     }
 
     /// The traffic with a peer. Without a link session, all counts are 0.
-    #[doc(hidden)]
     #[must_use]
     pub fn traffic(&self, peer: &Peer) -> Traffic {
         self.sessions

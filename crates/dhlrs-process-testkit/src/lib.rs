@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Fixtures for tests and benchmarks: nodes and other child processes, a TCP relay, waits, and a seeded random generator.
 //!
 //! ```no_run
@@ -27,7 +29,6 @@ mod repetitions;
 mod system;
 mod transcript;
 
-#[doc(hidden)]
 pub use self::{
     child::{ChildProcess, output_with_input},
     logs::LOGS_VARIABLE,

@@ -9,7 +9,6 @@ use dhlrs_storage::{StorageError, StorageErrorKind};
 
 /// The category of a [`RaftError`], which determines the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RaftErrorKind {
     /// A file system operation failed. Free some space or grant access, then restart.
     Storage,

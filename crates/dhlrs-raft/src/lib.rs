@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The Raft group behind a strong (linearizable) store: its log, checkpoints, messages, bootstrap and membership.
 //!
 //! [`openraft`] implements Raft, and only this crate uses its types. A [`Member`] connects one [`MemberLog`] to the port
@@ -35,10 +37,8 @@ mod state;
 mod tasks;
 mod timers;
 
-#[doc(hidden)]
 pub use disk::history::member_log_source;
 pub use disk::log::MemberLog;
-#[doc(hidden)]
 pub use disk::log::MemberReading;
 pub use disk::recover::{Recovered, recover};
 pub use error::{RaftError, RaftErrorKind};

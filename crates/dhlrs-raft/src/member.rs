@@ -43,7 +43,6 @@ const INCOMING_CALLS_MAX: usize = 4_096;
 const SHUTDOWN_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// The pair of channels between a member and the node that hosts its strong store.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Port {
     /// The name of the store.
@@ -151,7 +150,6 @@ impl Member {
     }
 
     /// Returns the group's report for the status, and the problems of its members. `name` is this member's name.
-    #[doc(hidden)]
     #[must_use]
     pub fn survey(&self, name: &NodeName, status: &MemberStatus) -> (ClusterReport, Vec<Problem>) {
         let shared = &self.shared;
@@ -189,7 +187,6 @@ impl Member {
     }
 
     /// Sets the phase and the problems that the status shows for the store.
-    #[doc(hidden)]
     pub async fn report(&self, report: dhlrs_wire::MemberReport) {
         let _ = self
             .shared
@@ -271,7 +268,6 @@ impl Member {
     }
 
     /// Whether this member is a voter, and at least one other voter is not known to be closing.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_unclosed_partners(&self) -> bool {
         let membership = self

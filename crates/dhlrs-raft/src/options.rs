@@ -9,7 +9,6 @@ pub const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
 /// The options of a member.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct MemberOptions {
     /// The number of voters wanted, from 1 to [`VOTERS_MAX`](crate::VOTERS_MAX).
     pub size: usize,

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! Deterministic simulation of whole clusters in one thread, with faulty networks, disks and clocks.
 //!
 //! A [`Cluster`] drives the engines and logs of its nodes as `dhlrs-node` drives the engine and logs of one real

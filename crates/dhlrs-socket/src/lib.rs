@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! TCP listeners with connection limits, and outgoing connections, for transports that run over TCP.
 //!
 //! ```

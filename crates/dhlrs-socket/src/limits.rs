@@ -4,7 +4,6 @@ use std::time::Duration;
 
 /// The limits of a listener, and the timeout for incoming and outgoing connection attempts.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct PortLimits {
     /// Maximum number of open connections.
     pub connections_max: usize,
@@ -26,7 +25,6 @@ impl PortLimits {
 
     /// Sets the connection limit slightly above the node's link limit, so that the node can tell excess peers why they
     /// are refused.
-    #[doc(hidden)]
     pub fn fit(&mut self, links: Option<usize>) {
         if let Some(links) = links {
             self.connections_max = links.saturating_add(self.handshakes_max);

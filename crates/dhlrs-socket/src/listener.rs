@@ -28,7 +28,6 @@ type Attempt = Result<Box<dyn Channel>, TransportError>;
 
 /// A connection whose peer has sent its first byte, or has hung up.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Arrival {
     /// The connection. Nothing has been read from it.
     pub stream: TcpStream,

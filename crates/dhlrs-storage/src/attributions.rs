@@ -39,7 +39,6 @@ const NEEDS_SUFFIX: &str = ".needs";
 const SEED: u32 = 1;
 
 /// Consecutive events of one feed, and their note.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotedSpan<N> {
     pub feed: u64,
@@ -48,7 +47,6 @@ pub struct NotedSpan<N> {
 }
 
 /// The attribution files of one store. They can be read while the writer appends.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct AttributionFiles<V> {
     vfs: V,
@@ -59,7 +57,6 @@ pub struct AttributionFiles<V> {
 }
 
 /// The spans of one file.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct SpanFile {
     pub spans: Vec<NotedSpan<Vec<u8>>>,
@@ -68,7 +65,6 @@ pub struct SpanFile {
 }
 
 /// The only writer of [`AttributionFiles`]. It touches no file before its first entry.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct AttributionWriter<V: Vfs> {
     files: AttributionFiles<V>,

@@ -128,7 +128,6 @@ pub(crate) fn verify<V: Vfs>(
 }
 
 /// The chunks of one checkpoint, read from its file. Iteration ends after an error.
-#[doc(hidden)]
 pub struct CheckpointChunks<V: Vfs>(Option<CheckpointReader<V>>);
 
 impl<V: Vfs> CheckpointChunks<V> {

@@ -82,7 +82,6 @@ impl<V: Vfs> DataDir<V> {
 
     /// Like [`open_existing`](Self::open_existing), but does not take the lock. The caller must not open a log in the
     /// directory.
-    #[doc(hidden)]
     pub fn beside(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let dir = dir.into();
         if !has_format(&vfs, &dir)? {
@@ -163,7 +162,6 @@ impl<V: Vfs> DataDir<V> {
     }
 
     /// Returns whether a store's log comes from a backup, and has not synced a batch since.
-    #[doc(hidden)]
     pub fn is_backup(&self, name: &str) -> Result<bool, StorageError> {
         match list(&self.vfs, &self.store_dir(name)?) {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
@@ -172,7 +170,6 @@ impl<V: Vfs> DataDir<V> {
     }
 
     /// Returns the value that [`Log::may_lack_batches`] will return once the log of a store has opened.
-    #[doc(hidden)]
     pub fn may_lack_batches(&self, name: &str) -> Result<bool, StorageError> {
         match list(&self.vfs, &self.store_dir(name)?) {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
@@ -181,7 +178,6 @@ impl<V: Vfs> DataDir<V> {
     }
 
     /// Returns the current log files of a store, together with the files kept in its history.
-    #[doc(hidden)]
     pub fn history(&self, name: &str) -> Result<LogHistory<V>, StorageError> {
         LogHistory::open(self.vfs.clone(), self.store_dir(name)?)
     }
@@ -202,7 +198,6 @@ impl<V: Vfs> DataDir<V> {
 
     /// Like [`open_log`](Self::open_log). If a full disk makes the log read-only, returns the poisoned log together
     /// with the error.
-    #[doc(hidden)]
     pub fn open_log_even_if_full(
         &self,
         name: &str,
@@ -291,7 +286,6 @@ impl<V: Vfs> DataDir<V> {
     }
 
     /// Returns the spool of a store. Its files can be changed only while this directory is locked.
-    #[doc(hidden)]
     pub fn spool(&self, name: &str) -> Result<SpoolFiles<V>, StorageError> {
         let lock = self.lock.as_ref().map(Arc::downgrade).unwrap_or_default();
         Ok(SpoolFiles::new(
@@ -302,13 +296,11 @@ impl<V: Vfs> DataDir<V> {
     }
 
     /// Returns the log of a store with its kept history, for reads beside the writer.
-    #[doc(hidden)]
     pub fn kept_history(&self, name: &str) -> Result<KeptHistory<V>, StorageError> {
         Ok(KeptHistory::new(self.vfs.clone(), self.store_dir(name)?))
     }
 
     /// Returns the files with the principals and reasons of a store's writes.
-    #[doc(hidden)]
     pub fn attributions(&self, name: &str) -> Result<AttributionFiles<V>, StorageError> {
         Ok(AttributionFiles::new(
             self.vfs.clone(),
@@ -342,7 +334,6 @@ impl<V: Vfs> DataDir<V> {
     ///
     /// # Errors
     /// Any file system error.
-    #[doc(hidden)]
     pub fn read_list(&self, file: &str) -> Result<Vec<u8>, StorageError> {
         let path = self.dir.join(file);
         let read = self.vfs.open(&path).and_then(|mut file| {
@@ -361,7 +352,6 @@ impl<V: Vfs> DataDir<V> {
     ///
     /// # Errors
     /// Any file system error.
-    #[doc(hidden)]
     pub fn write_list(&self, file: &str, bytes: &[u8]) -> Result<(), StorageError> {
         // If a crash's leftover file cannot be removed, the write below reports the cause.
         let _ = (self.vfs).remove(&self.dir.join(format!("{file}{TEMPORARY_SUFFIX}")));
@@ -518,7 +508,6 @@ fn sync_names<V: Vfs>(vfs: &V, dir: &Path, top: &Path) -> Result<(), StorageErro
 
 /// Returns the first path component that a shell should have expanded: a leading `~`, `$NAME`, `${NAME}` or `%NAME%`.
 /// Returns `None` for a path that begins with `./`.
-#[doc(hidden)]
 #[must_use]
 pub fn unexpanded_step(path: &Path) -> Option<&str> {
     let is_variable = |step: &&str| {

@@ -52,7 +52,6 @@ pub(crate) fn retire<V: Vfs>(
 }
 
 /// The log of a store, with any kept history. This handle does not lock the data directory.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct KeptHistory<V> {
     vfs: V,
@@ -83,7 +82,6 @@ impl<V: Vfs> KeptHistory<V> {
 
 /// A listing of a log's current and kept files. A method fails with `Missing` if the writer has deleted a file since
 /// the listing.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct LogHistory<V> {
     vfs: V,

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! An append-only log, checkpoints and blobs on a pluggable file system.
 //!
 //! A [`Log`] is a write-ahead log of batches of opaque records. A batch that [`Log::sync`] has confirmed survives a crash or
@@ -29,13 +31,18 @@
 //! operating system; [`MemoryVfs`] is an in-memory disk for tests, which can lose unsynced data and inject faults.
 //! `dhlrs-store` defines the meaning of the records.
 
+#![expect(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "an inner crate documents only what a name cannot say"
+)]
+
 mod attributions;
 mod blobs;
 mod checkpoint;
 mod data_dir;
 mod deferral;
 mod error;
-#[doc(hidden)]
 pub mod file_names;
 mod frame;
 mod history;
@@ -60,18 +67,14 @@ mod store_name;
 mod times;
 mod vfs;
 
-#[doc(hidden)]
 pub use attributions::{AttributionFiles, AttributionWriter, NotedSpan, SpanFile};
 pub use blobs::{BlobInspection, BlobLimits, Blobs, PARTIAL_BLOBS_MAX, PARTIAL_IDLE_MS};
-#[doc(hidden)]
 pub use checkpoint::CheckpointChunks;
 pub use checkpoint::{CHUNK_BYTES_MAX, CheckpointWriter};
 pub use data_dir::DataDir;
-#[doc(hidden)]
 pub use data_dir::unexpanded_step;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;
-#[doc(hidden)]
 pub use history::{KeptHistory, LogHistory};
 pub use inspection::Inspection;
 pub use log::{BATCH_BYTES_MAX, Log, LogOptions, Prunable, PruneCheck, Pruned, Repair};
@@ -83,7 +86,6 @@ pub use recovery::{RecoverFrom, Recovered, Recovery};
 pub use salvage::Salvaged;
 pub use secret_file::{SECRET_FILE_BYTES_MAX, SecretFile};
 pub use segment::FORMAT_VERSION;
-#[doc(hidden)]
 pub use spool::SpoolFiles;
 pub use spool::SpoolInspection;
 pub use store_name::STORE_NAME_BYTES_MAX;

@@ -52,7 +52,6 @@ pub struct MemoryLock {
 
 /// A fault to inject into one operation. If the fault does not apply to the operation, the operation succeeds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fault {
     /// An operation that needs space fails with `StorageFull`, and has no effect.
     Full,
@@ -68,7 +67,6 @@ pub enum Fault {
 
 /// A capability that a file system may lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Lack {
     /// Hard links are unsupported, as on exFAT and some network mounts.
     HardLinks,

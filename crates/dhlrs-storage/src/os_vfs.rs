@@ -72,7 +72,6 @@ impl OsVfs {
     }
 
     /// The file system of a node's logs: they note the time of each batch, and may keep their history.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_logs(self, keeps_history: bool) -> Self {
         Self {

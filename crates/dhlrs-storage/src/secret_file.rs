@@ -25,7 +25,6 @@ pub const SECRET_FILE_BYTES_MAX: usize = 1024;
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SecretFile {
     /// The file's first [`SECRET_FILE_BYTES_MAX`] bytes.
     pub bytes: Vec<u8>,

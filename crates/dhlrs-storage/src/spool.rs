@@ -19,7 +19,6 @@ use crate::vfs::{Vfs, VfsFile};
 const MAGIC: [u8; 8] = *b"dhlrsspl";
 
 /// The spool files of one store. Each call blocks.
-#[doc(hidden)]
 pub struct SpoolFiles<V: Vfs> {
     vfs: V,
     store_dir: PathBuf,
@@ -40,7 +39,6 @@ pub struct SpoolInspection {
     pub damaged: Vec<StorageError>,
 }
 
-#[doc(hidden)]
 impl<V: Vfs> SpoolFiles<V> {
     pub(crate) const fn new(vfs: V, store_dir: PathBuf, lock: Weak<V::Lock>) -> Self {
         Self {

@@ -116,19 +116,16 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
     }
 
     /// The time in ms since 1970, which a log notes for each batch. `None`: it notes none.
-    #[doc(hidden)]
     fn wall_ms(&self) -> Option<u64> {
         None
     }
 
     /// A string that is fit for a file name, and differs after each boot of the system. `None`: the system has none.
-    #[doc(hidden)]
     fn boot_id(&self) -> Option<String> {
         None
     }
 
     /// Whether pruning moves files into the history of their store, instead of deleting them.
-    #[doc(hidden)]
     fn keeps_history(&self) -> bool {
         false
     }
@@ -182,7 +179,6 @@ pub struct VfsEntry {
 
 /// The users who can read a file; see [`Vfs::readers`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Readers {
     /// Its owner alone.
     Owner,

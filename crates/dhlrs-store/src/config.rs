@@ -39,7 +39,6 @@ pub struct Forward {
 impl Forward {
     /// Returns the warning to log at start-up if the pattern ends in `*`. Such a pattern usually matches records, but
     /// not their content.
-    #[doc(hidden)]
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         let ends_in_star = self.pattern.step_texts().next_back() == Some("*");

@@ -5,7 +5,6 @@ use std::fmt;
 
 /// The cause of a [`StoreError`], for code that handles it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StoreErrorKind {
     /// The log contains data that no store has written. Verify the data directory.
     Corrupt,

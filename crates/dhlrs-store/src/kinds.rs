@@ -3,7 +3,6 @@
 //! Each kind has a module for its specific logic. [`Kind`] dispatches each call to the right module.
 
 mod answer_trees;
-#[doc(hidden)]
 pub mod cluster_layout;
 mod difference;
 pub(crate) mod growth;

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! One store of a reactive tree, as a sans-IO state machine. Every change goes through the same five steps.
 //!
 //! The steps are *intent* → *order* → *log* → *apply* → *notify*. [`Store`] takes an [`Input`]
@@ -40,6 +42,12 @@
 //! This crate uses no IO, clock or random source. The documentation of its types describes sessions, revisions and limits.
 //! `dhlrs-wire` defines the messages, and `dhlrs-engine` runs many stores in one process.
 
+#![expect(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "an inner crate documents only what a name cannot say"
+)]
+
 mod config;
 mod durable;
 mod error;
@@ -53,14 +61,12 @@ mod serving;
 mod state;
 mod write;
 
-#[doc(hidden)]
 pub use config::check::Check;
 pub use config::derived::{
     DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
     DeriveErrorKind, Derived, Inputs,
 };
 pub use config::outlets::{BACKLOG_BYTES_MAX, ForwardMode};
-#[doc(hidden)]
 pub use config::outlets::{OutletOptions, Spool, TopicOptions};
 pub use config::{
     Authority, Config, ControlKeeper, FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward,
@@ -68,89 +74,61 @@ pub use config::{
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
 pub use durable::answer::ANSWER_BYTES_MAX;
-#[doc(hidden)]
 pub use durable::chunk::TopicPayload;
 pub use durable::cursor::TopicCursor;
-#[doc(hidden)]
 pub use durable::deadline::Deadline;
-#[doc(hidden)]
 pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
 pub use durable::freshness::UpToDate;
-#[doc(hidden)]
 pub use durable::gap::GapCause;
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use error::{StoreError, StoreErrorKind};
-#[doc(hidden)]
 pub use kinds::cluster_layout;
 pub use kinds::mirror::Mirroring;
-#[doc(hidden)]
 pub use kinds::past::blob_scan::BlobScan;
-#[doc(hidden)]
 pub use kinds::past::change_log::ChangeLogReader;
-#[doc(hidden)]
 pub use kinds::past::trail::{BranchChange, Trail};
-#[doc(hidden)]
 pub use kinds::past::{PastReader, PastStore};
 pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
-#[doc(hidden)]
 pub use kinds::replicated::old_copy::OldCopy;
-#[doc(hidden)]
 pub use kinds::replicated::queries::past_events::PastEvents;
 pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
 pub use kinds::ruled::external_writes::{check_writes, rules_read};
 pub use kinds::ruled::facts::rules_facts;
-#[doc(hidden)]
 pub use kinds::ruled::restores::RESTORED_WITH_REACTIONS;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
-#[doc(hidden)]
 pub use machine::old_replicas::ReturnProgress;
-#[doc(hidden)]
 pub use machine::replica_status::CutOff;
-#[doc(hidden)]
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
-#[doc(hidden)]
 pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
-#[doc(hidden)]
 pub use port::kept_log::{LogPiece, LogSource};
-#[doc(hidden)]
 pub use port::memory::{Footprint, MemoryPressure, MemoryState};
 pub use port::provenance::Upstream;
-#[doc(hidden)]
 pub use port::replay::ReplayCache;
-#[doc(hidden)]
 pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
 pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn};
 pub use request::{Caller, ErrandId, RequestId};
-#[doc(hidden)]
 pub use serving::forward::echo::EchoFilter;
 pub use serving::forward::missing_changes::Unpublished;
-#[doc(hidden)]
 pub use serving::forward::missing_changes::{Lacking, TopicFinding};
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication};
-#[doc(hidden)]
 pub use serving::forward::recent::PendingRevision;
-#[doc(hidden)]
 pub use serving::readers::{CatchUp, StoreCatalog, stores_behind};
-#[doc(hidden)]
 pub use state::attribution_files::ReplicaAttributions;
 
 pub use dhlrs_bag::formats::content_from_json;
 pub use dhlrs_resolver::NESTED_RESOLVERS_MAX;
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
-#[doc(hidden)]
 pub use serving::records::STAMP;
 pub use serving::records::{NodeRecord, Recorded};
-#[doc(hidden)]
 pub use serving::search::index::IndexedField;
 pub use serving::watches::WATCHES_MAX;
 pub use state::session::{
     NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX, STORE_ANSWER_BYTES_MAX,
     STORE_SESSIONS_MAX,
 };
-#[doc(hidden)]
 pub use write::intent::CONSUMED_PREFIX;

@@ -112,7 +112,6 @@ impl Store {
     /// # Errors
     ///
     /// The errors of [`new`](Self::new).
-    #[doc(hidden)]
     pub fn ruled_by_leader(
         config: Config,
         resolvers: Resolvers,
@@ -222,13 +221,11 @@ impl Store {
 
     /// Like [`continue_feed`](Self::continue_feed), but counter additions also continue the previous process's shares.
     /// Each addition needs two events.
-    #[doc(hidden)]
     pub fn continue_feed_and_shares(&mut self) {
         (self.state.continues_feed, self.state.continues_shares) = (true, true);
     }
 
     /// Sets whether a replicated store refuses writes, because its peers would not accept them.
-    #[doc(hidden)]
     pub const fn set_read_only(&mut self, is_read_only: bool) {
         self.state.is_read_only = is_read_only;
     }
@@ -276,7 +273,6 @@ impl Store {
     }
 
     /// Handles one input, and appends the resulting actions to `out` in execution order.
-    #[doc(hidden)]
     pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
         let mut outputs = Outputs {
             list: std::mem::take(out),

@@ -2,7 +2,6 @@
 //! them.
 
 /// A mistake that an implementation could make.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StrongFault {
     /// A member validates writes before an empty entry has settled the earlier entries.
@@ -40,7 +39,6 @@ impl StrongFault {
 }
 
 /// A bug that write validation could have.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFault {
     /// A single edit, or the events of a replica, may exceed the size limit of a log record.
@@ -72,7 +70,6 @@ impl WriteFault {
 }
 
 /// A mistake that an implementation of mirrors, or of rules over them, could make.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MirrorFault {
     /// A mirror without a copy gives rules its empty tree.
@@ -118,7 +115,6 @@ impl MirrorFault {
 }
 
 /// A mistake that a replica could make when it continues from the checkpoint of a compaction point.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinFault {
     /// Local events are treated as part of the compaction point once any neighbour has heard of them.

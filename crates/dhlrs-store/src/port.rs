@@ -31,7 +31,6 @@ use crate::port::work::{Work, Worked};
 use crate::request::{Caller, ErrandId, RequestId};
 
 /// An event or a request that a store handles.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
     /// A part of the log, read when the store opens or after a failed sync. The store opens after the last part.
@@ -88,7 +87,6 @@ pub enum Input {
 }
 
 /// Whether further inputs follow at once. The writes of one turn are logged and published together.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Turn {
     /// Further inputs follow. After the last input, the driver passes a tick if one is due.
@@ -203,7 +201,6 @@ pub enum Recovered {
 }
 
 /// An action that the store asks of its driver.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
     /// Append these records to the log as one unit, sync if `syncs` is set, then pass in [`Input::Durable`]. At most

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The driver of replicated stores in a browser: the WebAssembly module of the npm package `dhlrs-replica`.
 //!
 //! ```
@@ -26,9 +28,6 @@ mod status;
 mod unsent;
 mod writing;
 
-#[doc(hidden)]
 pub use driver::Driver;
-#[doc(hidden)]
 pub use instruction::Instruction;
-#[doc(hidden)]
 pub use settings::read_invitation;

@@ -9,17 +9,14 @@ use serde::{Deserialize, Serialize};
 use crate::access::{Permit, Principal, PrincipalKind};
 
 /// The maximum size in bytes of an encoded [`Attribution`]. The longest name and reason fit.
-#[doc(hidden)]
 pub const ATTRIBUTION_BYTES_MAX: usize = 1_024;
 /// The maximum number of authors in an [`AttributionsWanted`].
-#[doc(hidden)]
 pub const WANTED_AUTHORS_MAX: usize = 256;
 const SIGNED: Domain = Domain::new("dhlrs 1 attribution");
 /// The maximum length in bytes of a principal's name in an attribution. A longer name is truncated, and ends with `…`.
 const NAME_BYTES_MAX: usize = 320;
 
 /// The writer of an event, and the reason for it. Both strings may contain arbitrary characters.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attribution {
     /// The principal, as `KIND:NAME`. `None`: the principal is unknown, or the node itself made the write.
@@ -47,7 +44,6 @@ impl Attribution {
 }
 
 /// Asks a replica for the signed attributions that the caller lacks.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributionsWanted {
     /// Each author, with the timestamp of its last event whose attribution the caller has.
@@ -58,7 +54,6 @@ pub struct AttributionsWanted {
 }
 
 /// The attribution of consecutive events of one feed, signed by their author.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedAttribution {
     pub author: PublicKey,
@@ -66,7 +61,6 @@ pub struct SignedAttribution {
     pub signature: Signature,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributedEvents {
     /// A hash of the feed's id.

@@ -35,7 +35,6 @@ pub struct BacklogReport {
 }
 
 /// The action of an [`Request::Backlogs`](crate::Request::Backlogs).
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BacklogAction {
     /// Reports the backlogs of the process that receives the request.
@@ -47,7 +46,6 @@ pub enum BacklogAction {
 }
 
 /// The state of a forward's gap, as its source reports it to the target.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GapNotice {
     /// The path in the target to which the forward writes.

@@ -74,7 +74,6 @@ pub struct MissingHistory {
 }
 
 /// Asks for the newest changes before a position. An answer covers at most the log between two checkpoints.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChangeLogRequest {
     #[serde(with = "text")]
@@ -88,7 +87,6 @@ pub struct ChangeLogRequest {
 }
 
 /// One page of changes, at most about [`PAGE_BYTES_MAX`](crate::PAGE_BYTES_MAX). A larger row gets a page of its own.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ChangeLogPage {
     /// The changes, the newest first. A page without changes may have a next one.
@@ -102,7 +100,6 @@ pub struct ChangeLogPage {
 }
 
 /// Chooses the requests for the pages of a history, and finds where the history is incomplete.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ChangeLogPager {
     /// `None`: the last page has been taken.

@@ -64,7 +64,6 @@ pub struct Draft {
 
 /// Why an acknowledged write was invalidated. Messages and logs encode a cause as its index in this list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DraftCause {
     /// A backup was restored, or the log had lost data.
     Restored,

@@ -7,7 +7,6 @@ use dhlrs_codec::{DecodeError, EncodeError};
 
 /// The kind of a [`WireError`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WireErrorKind {
     /// The bytes are not a valid message of this version. Retrying cannot help.
     Malformed,

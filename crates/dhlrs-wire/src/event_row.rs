@@ -49,7 +49,6 @@ impl EventRow {
 
 /// The operation of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum EventAction {
     /// Creates a node, or asserts that it exists.
     Create,

@@ -12,7 +12,6 @@ pub const EXTRAS_MAX: usize = 256;
 
 /// A precondition or an option of an [`Intent`](crate::Intent).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Extra {
     /// A precondition, checked before the edits. It holds if the bag node exists, and nothing at or below it has changed
     /// after the revision. Otherwise the whole write is refused with `PreconditionFailed`.
@@ -35,14 +34,11 @@ pub enum Extra {
         amount: Value,
     },
     /// A precondition: the strong store is still in this leadership term. The next leader refuses the write.
-    #[doc(hidden)]
     Lead(u64),
     /// An idempotency key. The store applies only the first write with this key, and answers each retry with that
     /// write's receipt.
-    #[doc(hidden)]
     Once(Once),
     /// Sets the TTL of a bag node, after the edits of an atomic write.
-    #[doc(hidden)]
     Expire {
         #[serde(with = "text")]
         path: Path<'static>,
@@ -51,10 +47,8 @@ pub enum Extra {
     },
     /// A precondition that a lock is still held: the child node that identifies the lock's holder must exist at this
     /// path.
-    #[doc(hidden)]
     Locked(#[serde(with = "text")] Path<'static>),
     /// Closes the conflict of a removed record on all replicas. This option has no effect in other stores.
-    #[doc(hidden)]
     Settle {
         #[serde(with = "text")]
         path: Path<'static>,
@@ -62,15 +56,12 @@ pub enum Extra {
         is_all: bool,
     },
     /// The place of the write's [idempotency key](Self::Once) in a series.
-    #[doc(hidden)]
     Series(KeySeries),
     /// A precondition that the previous command of a topic was executed: the store's position in the topic must be this one.
-    #[doc(hidden)]
     Consumed { topic: String, position: String },
 }
 
 /// The time to live (TTL) of a bag node.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ttl {
     pub ms: u64,
@@ -95,7 +86,6 @@ impl Ttl {
 }
 
 /// The idempotency key of a write that its caller may retry, even through another process.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Once {
     pub key: [u8; 16],
@@ -107,7 +97,6 @@ pub struct Once {
 
 /// The place of an idempotency key in a series. Its caller sends the next key only after the previous write was answered,
 /// so a store needs to keep only the end of the series.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeySeries {
     pub id: [u8; 16],
@@ -116,7 +105,6 @@ pub struct KeySeries {
 }
 
 /// A write's result, stored so that retries of the write get the same answer.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Receipt {
     Nothing,
@@ -128,7 +116,6 @@ pub enum Receipt {
 
 impl Extra {
     /// The path and the amount of each add among these extras.
-    #[doc(hidden)]
     pub fn adds(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, &Value)> {
         extras.iter().filter_map(|extra| match extra {
             Self::Add { path, amount } => Some((path, amount)),
@@ -137,7 +124,6 @@ impl Extra {
     }
 
     /// Returns the path and the TTL of each `Expire` among these extras.
-    #[doc(hidden)]
     pub fn ttls(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, Option<Ttl>)> {
         extras.iter().filter_map(|extra| match extra {
             Self::Expire { path, ttl } => Some((path, *ttl)),
@@ -146,7 +132,6 @@ impl Extra {
     }
 
     /// Whether this extra changes the store even if the write has no edits.
-    #[doc(hidden)]
     #[must_use]
     pub const fn has_effect(&self) -> bool {
         matches!(

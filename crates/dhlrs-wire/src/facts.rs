@@ -104,7 +104,6 @@ impl Request {
 }
 
 /// The result of [`Request::facts`].
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct RequestFacts<'a> {
     pub target: RequestTarget,
@@ -113,7 +112,6 @@ pub struct RequestFacts<'a> {
 }
 
 /// The component of a process that answers a request.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestTarget {
     Process,
@@ -123,7 +121,6 @@ pub enum RequestTarget {
 }
 
 /// The effect of a request on a store.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestEffect {
     /// The request changes no stored content.

@@ -51,7 +51,6 @@ pub struct HistoryPage {
 }
 
 /// The part of a history that a caller wants, in a store of any kind.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct HistoryFilter {
     /// The bag nodes, each with its descendants.
@@ -67,7 +66,6 @@ pub struct HistoryFilter {
 }
 
 /// Chooses the requests for the pages of a replica's history, and collects the events that pass a filter.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct EventPager {
     /// `None`: the last page has been taken.
@@ -182,7 +180,6 @@ impl EventPager {
 
 /// Returns the timestamp from which missing events would be missing from these rows. If the rows have reached their limit,
 /// older events do not count.
-#[doc(hidden)]
 #[must_use]
 pub fn covered_since(rows: &[EventRow], limit: usize, since_ms: u64) -> Stamp {
     let oldest = rows.last().filter(|_| rows.len() >= limit);

@@ -1,3 +1,5 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
 //! The wire protocol between dhlrs processes: requests, replies, refusals and watch streams.
 //!
 //! A link carries a [`Message`] to the next process. A write is an [`Intent`], with its `msg_id`, source, target, path,
@@ -22,6 +24,12 @@
 //! ```
 //!
 //! This crate does no IO and keeps no state. `dhlrs-store` and `dhlrs-engine` process the messages.
+
+#![expect(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "an inner crate documents only what a name cannot say"
+)]
 
 pub mod access;
 mod attribution;

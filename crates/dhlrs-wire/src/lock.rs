@@ -13,7 +13,6 @@ use crate::text;
 ///
 /// The reply is `Written`, with the fencing token as its revision. After `PreconditionFailed`, a waiter retries
 /// immediately.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockRequest {
     #[serde(with = "text")]
@@ -28,7 +27,6 @@ pub struct LockRequest {
     pub wait_ms: u64,
 }
 
-#[doc(hidden)]
 impl LockRequest {
     pub const LABEL_PREFIX: &str = "holder-";
     /// Maximum time for which a store delays its answer to one request, so that each side notices if the other stops

@@ -13,7 +13,6 @@ use crate::text;
 pub const MIRRORS_MAX: usize = 256;
 
 /// The first part of the answer to [`Request::Changes`](crate::Request::Changes).
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChangesAnswer {
     /// The revision of the tree from which all rows come.
@@ -33,7 +32,6 @@ pub struct ChangesAnswer {
 }
 
 /// One page of the changes for a mirror.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ChangesPage {
     /// The rows. Each bag precedes its descendants.
@@ -43,7 +41,6 @@ pub struct ChangesPage {
 }
 
 /// A bag node of the source.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ChangedRow {
     /// There is no bag node at this path.

@@ -95,7 +95,6 @@ impl<'de> Deserialize<'de> for OtherEvent {
 
 /// The reason why a kind and a payload do not form a valid event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OtherEventError {
     /// The kind is empty, too long, reserved, or has control characters. Choose another.
     Kind,

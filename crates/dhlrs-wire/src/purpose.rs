@@ -26,7 +26,6 @@ pub enum WritePurpose {
 }
 
 impl Intent {
-    #[doc(hidden)]
     #[must_use]
     pub const fn origin(&self) -> WriteOrigin {
         if self.cause.is_empty() {

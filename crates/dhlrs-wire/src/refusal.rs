@@ -282,9 +282,7 @@ impl Refusal {
     /// Returns the refusal for a request that needs a root key, sent to a store that has none.
     #[must_use]
     pub fn no_root() -> Self {
-        let message = format!(
-            "the store has no root, so every connected node can write to it: export it into a replicated store with a root key"
-        );
+        let message = "the store has no root, so every connected node can write to it: export it into a replicated store with a root key";
         Self::new(RefusalKind::Unsupported, message).with_cause(RefusalCause::NoRoot)
     }
 

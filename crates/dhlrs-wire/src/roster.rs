@@ -15,7 +15,6 @@ pub const ROSTER_ROWS_MAX: usize = 4_096;
 pub const NAMES_MAX: usize = 4_096;
 
 /// The name under which a key last connected.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownName {
     /// The key.
@@ -26,7 +25,6 @@ pub struct KnownName {
 }
 
 /// A replica at another node.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownReplica {
     #[serde(with = "text")]
@@ -38,7 +36,6 @@ pub struct KnownReplica {
 }
 
 /// The state of a replica when it was last connected.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastContact {
     #[serde(with = "text")]
@@ -51,7 +48,6 @@ pub struct LastContact {
 }
 
 /// The result of comparing two replicas.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ContactState {
     /// The replicas have not compared their feeds yet. The comparison starts once their control logs are equal.

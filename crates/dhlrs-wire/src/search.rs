@@ -12,7 +12,6 @@ pub const SEARCH_RECORDS_MAX: usize = 10_000;
 /// The maximum number of fields that a search can select. Also the maximum number of notes in a search result.
 pub const SEARCH_FIELDS_MAX: usize = 256;
 
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Search {
     #[serde(with = "text")]
@@ -37,7 +36,6 @@ pub struct Search {
     pub prefers_json: bool,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Searched {
     /// The first page of results. Each record is a row at depth 0 with the record's path, followed by rows for its
@@ -54,7 +52,6 @@ pub struct Searched {
 }
 
 /// A live search, whose caller is notified when the result may have changed.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LiveSearch {
     /// A random number that links a caller's repeated searches to its notification stream.
@@ -71,7 +68,6 @@ impl LiveSearch {
 }
 
 /// One index of a store.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexReport {
     pub pattern: String,

@@ -14,11 +14,9 @@ use crate::request::Request;
 const HEAD_BYTES_MAX: usize = 4 << 10;
 
 /// Identifies a blob chunk by its content, so that its transfer can resume through another request, link or neighbour.
-#[doc(hidden)]
 pub type PieceKey = [u8; 16];
 
 /// The content of a [`Message::Slice`].
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SliceMessage {
     /// A part of a blob chunk. The receiver acknowledges each slice with a [`Held`](Self::Held).

@@ -23,7 +23,6 @@ pub struct Token {
 
 /// The string is not a valid [`Token`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ParseTokenError;
 
 impl Token {

@@ -62,7 +62,7 @@ impl MemberLink {
             let place = (FIRST * u8::from(index == 0)) | (LAST * u8::from(index == last));
             let bytes = [&[place], part].concat();
             let gossip = Message::Gossip { store, bytes };
-            self.queue.push_back((gossip.into(), part.len()));
+            self.queue.push_back((gossip, part.len()));
         }
         self.queue_bytes += length;
         true

@@ -42,7 +42,6 @@ impl Engine {
     }
 
     /// Lists the address of a listener in the status, or reports why it does not listen.
-    #[doc(hidden)]
     pub fn describe_listener(&mut self, url: String, failure: Option<String>) {
         self.reports.listen.remove(&url);
         self.reports
@@ -60,7 +59,6 @@ impl Engine {
 
     /// Sets the problem of a link, a listener or a file. `None` clears the problem. Returns whether the problem has
     /// changed.
-    #[doc(hidden)]
     pub fn report_problem(
         &mut self,
         kind: ProblemKind,
@@ -75,7 +73,6 @@ impl Engine {
     }
 
     /// Returns the problems of one store, and of its replication with neighbours.
-    #[doc(hidden)]
     pub fn problems_of(&mut self, now: dhlrs_clock::Time, store: &StoreName) -> Vec<Problem> {
         let mut problems = self.replication.problems(now, &self.peers, &self.stores);
         problems.retain(|problem| {
@@ -93,19 +90,16 @@ impl Engine {
     }
 
     /// Sets the bytes that the process has sent by radio.
-    #[doc(hidden)]
     pub const fn report_airtime(&mut self, airtime: AirtimeReport) {
         self.reports.airtime = Some(airtime);
     }
 
     /// Shows the size of the kept history in the status.
-    #[doc(hidden)]
     pub const fn report_history(&mut self, bytes: Option<u64>) {
         self.reports.history_bytes = bytes;
     }
 
     /// Reports the limit of event streams in the status, and raises each store's watch limit by that number.
-    #[doc(hidden)]
     pub fn report_streams_max(&mut self, streams: u64) {
         self.reports.streams_max = Some(streams);
         self.stores
@@ -113,20 +107,17 @@ impl Engine {
     }
 
     /// Returns the number of extra watches that [`report_streams_max`](Self::report_streams_max) has added.
-    #[doc(hidden)]
     #[must_use]
     pub const fn extra_watches(&self) -> usize {
         self.stores.extra_watches()
     }
 
     /// Returns the description of the request that this process has executed last. The driver may clear it.
-    #[doc(hidden)]
     pub const fn last_request_mut(&mut self) -> &mut String {
         &mut self.requests.last.0
     }
 
     /// Returns the revision of a local store, if this call's watch has been sent all changes up to that revision.
-    #[doc(hidden)]
     #[must_use]
     pub fn watch_progress(&self, store: &StoreName, call: CallId) -> Option<Revision> {
         let id = self.requests.pending().of_call(call)?;
@@ -134,7 +125,6 @@ impl Engine {
     }
 
     /// Shows the program's Git commit in the status.
-    #[doc(hidden)]
     pub const fn report_commit(&mut self, commit: Option<&'static str>) {
         self.reports.commit = commit;
     }

@@ -83,7 +83,7 @@ impl Peers {
             neighbour.announced = Some(routes.clone());
             let peer = neighbour.peer.clone();
             // If the queue is full, `flush` resends the announcement.
-            let _ = self.send(now, &peer, Message::Announce(routes).into(), out);
+            let _ = self.send(now, &peer, Message::Announce(routes), out);
         }
         count
     }

@@ -5,11 +5,9 @@ use dhlrs_path::{NodeName, ParsePathError, StoreName};
 use dhlrs_store::{StrongInput, StrongOutput};
 
 /// The process name under which every member of a cluster answers.
-#[doc(hidden)]
 pub const ANY: &str = "any";
 
 /// The node names of a cluster.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ClusterNames {
     /// The node name that addresses any member.
@@ -39,7 +37,6 @@ impl ClusterNames {
 }
 
 /// A message from a Raft group to the engine.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum MemberInput {
     /// A message for the strong store.
@@ -49,7 +46,6 @@ pub enum MemberInput {
 }
 
 /// A message to another member.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct MemberMessage {
     /// The id of the link, from [`MemberOutput::LinkUp`].
@@ -63,7 +59,6 @@ pub struct MemberMessage {
 }
 
 /// A message from the engine to a Raft group.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum MemberOutput {
     /// A message from the strong store.

@@ -20,7 +20,6 @@ const FLUSH_POLLS_MAX: u32 = 5_000;
 
 /// Returns a reader of the files of a member's store. It passes on the last commit group of the log even if that group is
 /// not committed.
-#[doc(hidden)]
 pub fn member_log_source<V: Vfs>(files: KeptHistory<V>, store: StoreName) -> Arc<dyn LogSource> {
     Arc::new(MemberFiles { files, store })
 }

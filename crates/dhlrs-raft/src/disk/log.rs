@@ -136,7 +136,6 @@ impl MemberLog {
     /// # Errors
     ///
     /// [`Entropy`](RaftErrorKind::Entropy).
-    #[doc(hidden)]
     pub fn new_id(name: u64) -> Result<MemberId, RaftError> {
         match StrongFault::MemberIdReused.is_planted() {
             true => Ok(name),
@@ -159,7 +158,6 @@ impl fmt::Debug for MemberLog {
 }
 
 /// The state of one pass through a log.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct MemberReading {
     has_mark: bool,
@@ -226,7 +224,10 @@ fn check_mark(dir: &Path, store: &StoreName, first: Option<&[u8]>) -> Result<(),
 
 impl MemberReading {
     /// Processes the next piece of a log read that begins at `covers`.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    ///
+    /// A record of the piece cannot be decoded.
     pub fn push(
         &mut self,
         dir: &Path,

@@ -14,7 +14,6 @@ use crate::protocol::raft_config::{Entry, MemberId, Membership, Ticket, Vote, ra
 
 /// The result of [`recover`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Recovered {
     /// The new id of the member, which is also the id of its group.
     pub id: MemberId,

@@ -9,7 +9,6 @@ use crate::state::Shared;
 
 /// The state of the group, as one member sees it now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MemberStatus {
     /// Whether this member has founded or joined a group.
     pub has_group: bool,
@@ -56,7 +55,6 @@ pub struct MemberStatus {
 
 /// Why a linked process cannot be a member of this group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Stranger {
     /// The process belongs to another group of the same name.
     OtherGroup {

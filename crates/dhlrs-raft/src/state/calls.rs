@@ -20,7 +20,6 @@ const ROUND_TRIP_ANSWERS_MIN: u64 = 3;
 
 /// Why a call to another member received no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CallError {
     /// The call was not sent, or was refused. It had no effect.
     NotDelivered,

@@ -28,7 +28,6 @@ const APPLICATION_CALLS_MAX: usize = 16_384;
 
 /// An application call from another member.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct IncomingCall {
     /// The content of the call.
     pub bytes: Bytes,

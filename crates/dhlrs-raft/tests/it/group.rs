@@ -355,8 +355,7 @@ impl Group {
                 timeout_ms: 60_000,
                 request,
                 principal: None,
-            }
-            .into(),
+            },
         );
         id.0
     }

@@ -96,8 +96,7 @@ impl World {
                     medium: Medium::Local,
                     capability,
                     side,
-                })
-                .into(),
+                }),
             );
         }
         while world.deliver_frame() {}
@@ -184,10 +183,9 @@ impl World {
             Input::Link(LinkInput::Sent {
                 link: LinkId::new(to as u64),
                 frames: 1,
-            })
-            .into(),
+            }),
         );
-        self.step(to, Input::Link(LinkInput::Frame { link, bytes }).into());
+        self.step(to, Input::Link(LinkInput::Frame { link, bytes }));
         true
     }
 
@@ -233,7 +231,7 @@ impl World {
 
     fn pass_ms(&mut self, ms: u64) {
         self.now_ms += ms;
-        (0..3).for_each(|at| self.step(at, Input::Tick.into()));
+        (0..3).for_each(|at| self.step(at, Input::Tick));
     }
 
     fn write(&mut self, at: usize, call: u64) {

@@ -29,7 +29,6 @@ impl<V: Vfs> DataDir<V> {
     /// Copies all stores, and the existing files among `names`, into `target`. The target must contain no store. The
     /// file `FORMAT` is written last, and no node opens stores without it. A failure deletes the copied files. `copied`
     /// is called with the size of each copied chunk.
-    #[doc(hidden)]
     pub fn back_up(
         &self,
         target: &Path,

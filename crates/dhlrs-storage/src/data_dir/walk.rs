@@ -11,7 +11,6 @@ impl<V: Vfs> DataDir<V> {
     /// This directory, and the data directories nested in it, which belong to a cluster member's node or to old
     /// replicas. Each directory is paired with the sorted names of its stores, including stores without a log. If this
     /// directory is locked, the nested directories are locked too.
-    #[doc(hidden)]
     pub fn walk(&self) -> Result<Vec<(Self, Vec<String>)>, StorageError> {
         let mut dirs = vec![Self {
             vfs: self.vfs.clone(),

@@ -19,7 +19,6 @@ pub(super) struct Deferred {
 impl<V: Vfs> Log<V> {
     /// Like [`append`](Self::append), for a batch that the caller acknowledges at once. [`reopen`](Self::reopen)
     /// preserves the batch.
-    #[doc(hidden)]
     pub fn append_deferred<R: AsRef<[u8]>>(
         &mut self,
         records: &[R],
@@ -40,13 +39,11 @@ impl<V: Vfs> Log<V> {
 
     /// Returns whether a power cut may have lost deferred batches. The result stays the same, also for later processes,
     /// until a new batch is synced.
-    #[doc(hidden)]
     pub fn may_lack_batches(&self) -> bool {
         self.deferral.is_in_doubt
     }
 
     /// Syncs the deferred batches, and records that no batch was lost.
-    #[doc(hidden)]
     pub fn close(mut self) -> Result<(), StorageError> {
         if self.deferred.is_some() {
             self.sync()?;

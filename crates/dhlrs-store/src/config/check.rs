@@ -12,7 +12,6 @@ use dhlrs_trigger::touches_below;
 use crate::error::{StoreError, StoreErrorKind};
 
 /// The declaration of a check. It prints as `PATTERN: FORMULA`.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Check {
     // Invariant: the pattern has at least one step, no `**` and no query, so all records have one depth.

@@ -21,7 +21,6 @@ pub enum ForwardMode {
 }
 
 /// The options for [`Store::configure_outlets`](crate::Store::configure_outlets).
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct OutletOptions {
     /// The size limit of each outlet's backlog, in bytes.
@@ -41,7 +40,6 @@ pub struct OutletOptions {
 }
 
 /// The facts about a topic that only the driver knows.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct TopicOptions {
     /// The topic's display name, without secrets.
@@ -54,7 +52,6 @@ pub struct TopicOptions {
 
 /// A directory of immutable files. The store calls these methods only inside a [`Work`](crate::Work), one call at a
 /// time.
-#[doc(hidden)]
 pub trait Spool: fmt::Debug + Send + Sync {
     /// Writes a file atomically and durably.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), String>;

@@ -40,7 +40,6 @@ pub(crate) struct ForwardPayload {
 }
 
 /// The records of a publication for one revision.
-#[doc(hidden)]
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TopicPayload {
     /// The incarnation that produced the revision.

@@ -4,7 +4,6 @@ use dhlrs_bag::NodeId;
 use dhlrs_wire::Ttl;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deadline {
     /// The expiry time, according to the wall clock of the process that validated the write.

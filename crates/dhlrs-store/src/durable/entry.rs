@@ -9,7 +9,6 @@ use crate::error::{StoreError, StoreErrorKind};
 
 /// The first record of each batch and checkpoint in the log of a cluster's member. No other kind of store can decode
 /// this marker.
-#[doc(hidden)]
 pub const RAFT_LOG_MARK: &[u8] = b"dhlrs raft 1";
 
 /// Returns the first log entry of a recovered cluster. The entry starts a new incarnation, and raises the revision to
@@ -18,7 +17,6 @@ pub const RAFT_LOG_MARK: &[u8] = b"dhlrs raft 1";
 /// # Errors
 ///
 /// Does not fail in practice: both records are far below the size limit.
-#[doc(hidden)]
 pub fn records_of_recovery(incarnation: u64, revision: u64) -> Result<Bytes, StoreError> {
     let begins = Record::Incarnation(Incarnation(incarnation)).encode()?;
     Ok(pack(&[begins, Record::Raised { revision }.encode()?]))

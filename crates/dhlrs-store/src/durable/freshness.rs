@@ -13,7 +13,6 @@ pub(crate) struct Standing {
 }
 
 /// The monotonic time in ms at which a store was last known to be up to date. The time may precede the clock's origin.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UpToDate(i64);
 

@@ -29,7 +29,6 @@ pub(crate) struct Gaps {
     pub(crate) target: Option<Incarnation>,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GapCause {
     /// The backlog has exceeded its size limit.

@@ -34,7 +34,6 @@ use crate::state::head::Head;
 use crate::write::commit::Replay;
 
 /// Reads a checkpoint and the records after it, and stops before the first change beyond a given revision.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PastReader {
     config: Config,
@@ -188,7 +187,6 @@ impl PastReader {
 }
 
 /// The result of a [`PastReader`].
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PastStore {
     /// The time of the state in ms since 1970. `None`: it is unknown.

@@ -27,33 +27,28 @@ pub(super) enum Writer {
 
 impl Store {
     /// Lets a store with a log hand the principals of its writes to the driver.
-    #[doc(hidden)]
     pub fn keep_attributions(&mut self, source: Arc<dyn AttributionSource>) {
         self.state.attributions.source = Some(source);
     }
 
     /// Lets a replica read compacted history from the files of its log.
-    #[doc(hidden)]
     pub fn use_kept_log(&mut self, source: Arc<dyn LogSource>) {
         self.state.kept_log = Some(source);
     }
 
     /// Sets whether a replica exchanges attributions with its neighbours. A request from `inviter` turns this on.
-    #[doc(hidden)]
     pub const fn share_attributions(&mut self, is_shared: bool, inviter: Option<PublicKey>) {
         self.state.attributions.is_shared = is_shared;
         self.state.attributions.inviter = inviter;
     }
 
     /// Stops the exchange of attributions, if this neighbour decides on it.
-    #[doc(hidden)]
     pub fn note_unshared_attributions(&mut self, neighbour: PublicKey) {
         let attributions = &mut self.state.attributions;
         attributions.is_shared &= attributions.inviter != Some(neighbour);
     }
 
     /// Whether this replica collects the attributions of other authors.
-    #[doc(hidden)]
     #[must_use]
     pub fn collects_attributions(&self) -> bool {
         let attributions = &self.state.attributions;
@@ -62,7 +57,6 @@ impl Store {
 
     /// Returns the attribution files, and the timestamp of each other author's newest event. `O(feeds)`. `None`: the
     /// store [collects](Self::collects_attributions) nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn wanted_attributions(&self) -> Option<(ReplicaAttributions, BTreeMap<PublicKey, u64>)> {
         let replica = self

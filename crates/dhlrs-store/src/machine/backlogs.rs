@@ -12,13 +12,11 @@ use crate::serving::forward::reported_gaps;
 impl Store {
     /// Sets the backlogs' size limit and spool, and lets the store report gaps instead of stopping. Call it once, after
     /// [`publish`](Self::publish) and before the log is read. The driver must run each [`Work`](crate::Work).
-    #[doc(hidden)]
     pub fn configure_outlets(&mut self, options: OutletOptions) {
         self.serving.forwards.configure(&self.state.config, options);
     }
 
     /// Returns one report for each forward, and then one for each publication.
-    #[doc(hidden)]
     #[must_use]
     pub fn backlogs(&self, now: Time) -> Vec<BacklogReport> {
         self.serving.forwards.backlogs(now, &self.state.head)

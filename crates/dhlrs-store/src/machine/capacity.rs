@@ -12,7 +12,6 @@ const MORE_MEMORY: &str = "more memory and a larger --memory-max";
 
 impl Store {
     /// Estimates the store's memory. The cost does not depend on the amount of data.
-    #[doc(hidden)]
     #[must_use]
     pub fn footprint(&self) -> Footprint {
         let tree_bytes = self.state.head.bag.memory_bytes();
@@ -48,7 +47,6 @@ impl Store {
     }
 
     /// Drops the oldest changes until [`Footprint::window_bytes`] is at most `bytes`.
-    #[doc(hidden)]
     pub fn shrink_window(&mut self, bytes: u64) {
         self.serving
             .watches
@@ -56,19 +54,16 @@ impl Store {
     }
 
     /// Sets the state of the process's memory, for the following inputs.
-    #[doc(hidden)]
     pub const fn set_memory(&mut self, memory: MemoryState) {
         self.state.memory = memory;
     }
 
     /// Records that the write of one of this store's triggers was refused.
-    #[doc(hidden)]
     pub fn note_refused_trigger(&mut self, now: Time, refusal: &Refusal) {
         self.state.emitted.note_refused(now, refusal);
     }
 
     /// Returns a further sentence for a message about low memory, if a removal from this store may not help.
-    #[doc(hidden)]
     #[must_use]
     pub fn memory_remark(&self) -> &'static str {
         match &self.kind {

@@ -48,13 +48,11 @@ impl ChangeLogReads {
 
 impl Store {
     /// Lets a store that is not replicated read its history from the files of its log.
-    #[doc(hidden)]
     pub fn use_log_files(&mut self, files: Arc<dyn LogSource>) {
         self.change_log.files = Some(files);
     }
 
     /// Sets the memory that the next read of the history may use. `None`: there is no limit.
-    #[doc(hidden)]
     pub const fn set_spare_memory(&mut self, bytes: Option<u64>) {
         self.change_log.spare_bytes = bytes;
     }

@@ -15,7 +15,6 @@ impl Store {
     /// # Errors
     ///
     /// [`Config`](StoreErrorKind::Config) if there are too many checks, or the store is neither owned nor strong.
-    #[doc(hidden)]
     pub fn set_checks(&mut self, checks: Vec<Check>) -> Result<(), StoreError> {
         if checks.len() > CHECKS_MAX {
             let what = format!(

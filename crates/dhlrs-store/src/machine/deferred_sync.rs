@@ -11,13 +11,11 @@ use crate::port::{Output, Outputs};
 
 impl Store {
     /// Lets an owned store acknowledge writes up to `within_ms` before their sync.
-    #[doc(hidden)]
     pub const fn defer_syncs(&mut self, within_ms: u64) {
         self.state.tickets.sync_within_ms = Some(within_ms);
     }
 
     /// Records that a power loss may have removed unsynced commit groups from the log. Call it before the log is read.
-    #[doc(hidden)]
     pub const fn note_power_cut(&mut self) {
         self.state.follows_power_cut |= !self.state.was_open;
     }

@@ -8,7 +8,6 @@ use dhlrs_reducer::Reducer;
 use crate::kinds::replicated::queries::event_row::path_of;
 use crate::machine::Store;
 
-#[doc(hidden)]
 impl Store {
     /// Returns a fork of the tree with the values, attributes and removals of the drafts. Moves, renames and the shares
     /// of merged values are left out. Costs O(events of drafts).

@@ -15,7 +15,6 @@ use crate::machine::Store;
 
 impl Store {
     /// Whether a replica has counters, or values that were written under a policy.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_shares(&self) -> bool {
         (self.kind.replica()).is_some_and(|replica| replica.reducer.has_shares())
@@ -89,14 +88,12 @@ impl Store {
     }
 
     /// Whether the store's root key has revoked this key, as far as this replica knows.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_revoked(&self, key: &dhlrs_identity::PublicKey) -> bool {
         self.kind.replica().is_some_and(|own| own.is_revoked(key))
     }
 
     /// Whether the newest grant of this key covers nothing outside of these paths.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_granted_within(
         &self,

@@ -12,7 +12,6 @@ use crate::serving::locks::Ask;
 
 impl Store {
     /// Returns the number of callers that wait in the queues of locks. `O(waiters)`.
-    #[doc(hidden)]
     #[must_use]
     pub fn lock_waiters(&self) -> u64 {
         self.serving.locks.waiters() as u64

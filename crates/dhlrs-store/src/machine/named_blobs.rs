@@ -20,7 +20,6 @@ impl Store {
     /// # Errors
     ///
     /// [`Unavailable`](RefusalKind::Unavailable) if a part of the store cannot be read now.
-    #[doc(hidden)]
     pub fn named_blobs(&mut self) -> Result<BTreeSet<BlobHash>, Refusal> {
         let is_returning = self.is_returning();
         let state = &mut self.state;

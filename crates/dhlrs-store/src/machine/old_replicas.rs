@@ -7,7 +7,6 @@ use crate::kinds::replicated::old_copy::OldCopy;
 use crate::machine::Store;
 
 /// The progress of the comparison with old replicas.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReturnProgress {
     /// No old replicas have been passed in since the replica last read its log.
@@ -17,7 +16,6 @@ pub enum ReturnProgress {
     Done,
 }
 
-#[doc(hidden)]
 impl Store {
     /// Passes an open replica its old replicas, oldest first. The comparison starts as soon as the replica has caught
     /// up with a peer.

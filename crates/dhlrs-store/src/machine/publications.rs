@@ -37,7 +37,6 @@ impl Store {
     }
 
     /// Returns the filter for commands that merely copy changes of this store.
-    #[doc(hidden)]
     #[must_use]
     pub fn echo_filter(&self) -> EchoFilter {
         self.serving.forwards.echo_filter()
@@ -70,14 +69,12 @@ impl Store {
 
     /// Like [`unpublished`](Self::unpublished), after [`configure_outlets`](Self::configure_outlets). `None`: the store does
     /// not send at present.
-    #[doc(hidden)]
     pub fn lacking(&mut self, publication: usize, cursor: TopicCursor) -> Option<Lacking> {
         let lacks_events = self.lacks_events();
         self.forwarding().lacking(publication, cursor, lacks_events)
     }
 
     /// Records a finding of the driver about the topic of a publication.
-    #[doc(hidden)]
     pub fn note_topic(&mut self, publication: usize, finding: TopicFinding) {
         self.forwarding().note_topic(publication, finding);
     }

@@ -9,7 +9,6 @@ use crate::kinds::replicated::replica::Feeds;
 use crate::machine::Store;
 
 /// The reason why the writes of a replica reach no peer until the replica receives a new invitation.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CutOff {
     /// All neighbours that have answered are on another branch of the control log.
@@ -27,7 +26,6 @@ impl CutOff {
     }
 }
 
-#[doc(hidden)]
 impl Store {
     /// Lets a replica save writes as drafts while it waits for a feed. By default, it refuses such writes.
     pub fn save_drafts_without_feed(&mut self) {

@@ -17,13 +17,11 @@ impl Store {
     /// # Errors
     ///
     /// [`Config`](crate::StoreErrorKind::Config) if there are too many indexes.
-    #[doc(hidden)]
     pub fn set_indexes(&mut self, fields: Vec<IndexedField>) -> Result<(), StoreError> {
         self.serving.searches.indexes = Indexes::new(fields, &self.state.published.tree)?;
         Ok(())
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn indexes(&self) -> Vec<IndexReport> {
         self.serving.searches.indexes.reports()

@@ -30,7 +30,6 @@ impl Store {
     }
 
     /// Like [`know_stores`](Self::know_stores), without a copy. Rules that write to a mirror of the catalog are refused.
-    #[doc(hidden)]
     pub fn use_catalog(&mut self, catalog: Arc<StoreCatalog>) {
         self.serving.readers.catalog = catalog;
         self.note_process();
@@ -90,13 +89,11 @@ impl Store {
     }
 
     /// Records the role of the process in a strong store. Rules act on the role at the next input.
-    #[doc(hidden)]
     pub fn note_role(&mut self, store: &StoreName, role: Role) {
         self.setup.roles.insert(store.clone(), role);
     }
 
     /// Returns the precondition for a write of this store's rules, if they react as the leader of a strong store.
-    #[doc(hidden)]
     #[must_use]
     pub fn rules_fence(&self) -> Option<Extra> {
         self.kind.rules()?.fence()
@@ -126,7 +123,6 @@ impl Store {
 
     /// Sets whether other stores of the process are still opening. Until they are open, this store keeps the revisions
     /// that their rules may have missed.
-    #[doc(hidden)]
     pub fn await_readers(&mut self, awaits: bool) {
         self.serving.readers.awaits_readers = awaits;
         self.note_process();
@@ -160,14 +156,12 @@ impl Store {
     }
 
     /// Returns the revisions of this store that are old history from a catch-up.
-    #[doc(hidden)]
     #[must_use]
     pub const fn catch_up(&self) -> CatchUp {
         self.serving.readers.catch_up
     }
 
     /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`].
-    #[doc(hidden)]
     pub fn note_catch_up(&mut self, source: &StoreName, catch_up: CatchUp) {
         if let Kind::Ruled(own) = &mut self.kind {
             own.note_catch_up(source, catch_up);
@@ -175,13 +169,11 @@ impl Store {
     }
 
     /// Slows each rule to this many reactions a minute, instead of halting it. Call it before the first input.
-    #[doc(hidden)]
     pub const fn set_pace(&mut self, pace: Option<std::num::NonZeroU64>) {
         self.setup.pace = pace;
     }
 
     /// Registers the functions of the process with their options.
-    #[doc(hidden)]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.setup.functions = Some(functions.clone());
     }

@@ -20,7 +20,6 @@ impl Store {
     }
 
     /// Whether rules produce the tree.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_rules(&self) -> bool {
         self.kind.rules().is_some()
@@ -38,7 +37,6 @@ impl Store {
 
     /// Returns the status of a replica without rows, and with zeros for the state hash. `None`: the store is not an
     /// open replica.
-    #[doc(hidden)]
     pub fn replica_totals(&mut self) -> Option<FeedsStatus> {
         match &mut self.kind {
             Kind::Replicated(own) if self.state.is_open() => {
@@ -57,7 +55,6 @@ impl Store {
     }
 
     /// Returns the problems of all parts of the store.
-    #[doc(hidden)]
     pub fn problems(&mut self, now: Time) -> Vec<Problem> {
         let (state, forwards) = (&self.state, &self.serving.forwards);
         let mut problems = match (&state.phase, &mut self.kind) {

@@ -48,7 +48,6 @@ impl Store {
     /// # Errors
     ///
     /// The errors of [`new`](Self::new).
-    #[doc(hidden)]
     pub fn strong_as(
         mut config: Config,
         resolvers: Resolvers,
@@ -69,7 +68,6 @@ impl Store {
     }
 
     /// Whether the store leads or follows. `None`: the store is not a strong store.
-    #[doc(hidden)]
     #[must_use]
     pub fn role(&self) -> Option<&Role> {
         self.kind.strong().map(|strong| &strong.role)
@@ -77,7 +75,6 @@ impl Store {
 
     /// Returns the leadership term under which this process leads. `None`: it does not lead, or the store has no
     /// committed incarnation yet.
-    #[doc(hidden)]
     #[must_use]
     pub fn lead(&self) -> Option<u64> {
         match self.role()? {
@@ -87,7 +84,6 @@ impl Store {
     }
 
     /// Returns information about the Raft group, or `None` if the store is not a strong store.
-    #[doc(hidden)]
     #[must_use]
     pub fn group(&self) -> Option<GroupFacts> {
         self.kind.strong().map(|strong| strong.group)

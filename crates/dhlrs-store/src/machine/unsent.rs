@@ -11,7 +11,6 @@ use crate::kinds::replicated::replica::Feeds;
 use crate::machine::Store;
 use crate::machine::replica_status::CutOff;
 
-#[doc(hidden)]
 impl Store {
     /// Updates, for each of our feeds, the last event that the sole peer has. A position moves back if the peer has
     /// lost events. After a fork, no position is valid.

@@ -17,7 +17,6 @@ use crate::serving::questions::Question;
 
 impl Store {
     /// Returns the state of this store, for the rule stores that depend on it.
-    #[doc(hidden)]
     #[must_use]
     pub fn as_upstream(&self, now: Time) -> Upstream {
         let mut upstream = Upstream::default();
@@ -33,7 +32,6 @@ impl Store {
     }
 
     /// Gives a rule store the state of all stores that it depends on. Call it before each poll from a mirror.
-    #[doc(hidden)]
     pub fn note_upstream(&mut self, stores: BTreeMap<StoreName, Upstream>) {
         self.serving.questions.upstream = stores;
     }

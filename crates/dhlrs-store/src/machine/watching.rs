@@ -6,7 +6,6 @@ use crate::machine::Store;
 use crate::request::RequestId;
 use crate::serving::watches::WATCHES_MAX;
 
-#[doc(hidden)]
 impl Store {
     /// Allows this many watches in addition to [`WATCHES_MAX`].
     pub const fn allow_extra_watches(&mut self, watches: usize) {

@@ -22,7 +22,6 @@ use crate::write::size_limit::Room;
 impl Store {
     /// Whether a write with a guard on this path and revision would pass. It costs the changes since that revision, or the bag
     /// nodes below the path, whichever are fewer.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_unchanged(&self, path: &dhlrs_path::Path<'_>, since: dhlrs_wire::Revision) -> bool {
         self.guards().check_unchanged(path, since.into()).is_ok()

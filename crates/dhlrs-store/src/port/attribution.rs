@@ -8,7 +8,6 @@ use dhlrs_identity::PublicKey;
 
 /// The attribution changes to store once their commit group is in the log. The store does not depend on them, so they
 /// need no sync.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct AttributionBatch {
     pub spans: Vec<AttributedSpan>,
@@ -20,7 +19,6 @@ pub struct AttributionBatch {
 }
 
 /// Consecutive events, or revisions, that share one attribution.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct AttributedSpan {
     /// A hash of the feed's id, or the incarnation of the revisions.
@@ -36,7 +34,6 @@ pub struct AttributedSpan {
 
 /// The spans that the driver has kept. Each call blocks, so the store makes none in its own thread. An error is a
 /// human-readable string.
-#[doc(hidden)]
 pub trait AttributionSource: fmt::Debug + Send + Sync {
     /// Returns the spans of the file that covers a timestamp, and the first timestamp of the next file. Without an
     /// `author`, these are the spans of this node's writes.

@@ -4,7 +4,6 @@ use std::fmt;
 
 /// Provides access to the log files. The store reads them only inside a [`Work`](crate::Work). An error is a
 /// human-readable string.
-#[doc(hidden)]
 pub trait LogSource: fmt::Debug + Send + Sync {
     /// Returns the positions at which a replay can begin, ascending.
     fn beginnings(&self) -> Result<Vec<u64>, String>;
@@ -19,7 +18,6 @@ pub trait LogSource: fmt::Debug + Send + Sync {
     ) -> Result<(), String>;
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum LogPiece<'a> {
     /// A chunk of a checkpoint.

@@ -100,7 +100,6 @@ impl Dependencies {
 }
 
 /// A store's freshness, used when answering mirrors that depend on the store.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Upstream {
     /// The addresses of this mirror, and of the mirrors that its source depends on. Empty: the store is not a mirror.

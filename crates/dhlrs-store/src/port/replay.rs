@@ -8,7 +8,6 @@ use dhlrs_wire::{ChangeLogPage, ChangeLogRequest, LoggedChange, PAGE_BYTES_MAX, 
 
 /// The changes of the last replay that did not fit its page, so that the following pages need no replay. A process has one
 /// cache, and so runs one replay at a time.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct ReplayCache(Option<(StoreAddress, ChangeLogRequest, Replayed)>);
 

@@ -10,7 +10,6 @@ use crate::port::kept_log::LogSource;
 use crate::port::memory::MemoryState;
 
 /// A message from the Raft group to a strong store.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum StrongInput {
     /// The store validates writes from now on. If it has no incarnation, it starts one.
@@ -53,7 +52,6 @@ pub enum StrongInput {
 }
 
 /// Information about the group's members, on which a strong store bases its decisions.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupFacts {
     /// Whether every possible quorum includes a member whose disk is nearly full.
@@ -78,7 +76,6 @@ impl Default for GroupFacts {
 }
 
 /// A message from a strong store to its Raft group.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum StrongOutput {
     /// A sealed commit group. At most one group per leadership term is in flight.
@@ -111,7 +108,6 @@ pub enum StrongOutput {
 }
 
 /// The role of a strong store in its Raft group.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// The store validates writes, in this leadership term.

@@ -42,14 +42,12 @@ pub(crate) enum Done {
 
 impl Work {
     /// Whether this work only answers a request. If so, a driver may drop the work at shutdown.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_read(&self) -> bool {
         matches!(self.0, Task::Search(_) | Task::Read(..) | Task::Replay(..))
     }
 
     /// Whether this work builds a tree from the log. A driver runs such work one at a time, with one cache.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_replay(&self) -> bool {
         matches!(self.0, Task::Replay(..))
@@ -61,7 +59,6 @@ impl Work {
         self.run_with(&mut ReplayCache::default())
     }
 
-    #[doc(hidden)]
     pub fn run_with(self, cache: &mut ReplayCache) -> Option<Worked> {
         match self.0 {
             Task::Replay(id, replay) => {

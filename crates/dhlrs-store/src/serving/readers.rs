@@ -50,7 +50,6 @@ pub(crate) struct Backlog {
 
 /// The revisions of a store that are old history, which a replica received while catching up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct CatchUp {
     /// The last revision after which more history was to come; 0 if there was no such revision.
     pub(crate) revision: u64,
@@ -99,7 +98,6 @@ impl Readers {
 
 /// Returns `stores` and every store that their rules read, directly or through other rule stores. `reads` maps each
 /// store to its sources.
-#[doc(hidden)]
 #[must_use]
 pub fn stores_behind(
     stores: &BTreeSet<StoreName>,

@@ -54,7 +54,6 @@ impl Recorded {
     }
 
     /// Gives a matching node a record when it, or a node in it, gets a new timestamp in the attribute `at`.
-    #[doc(hidden)]
     #[must_use]
     pub const fn with_stamps(mut self, counts_stamps: bool) -> Self {
         self.counts_stamps = counts_stamps;

@@ -32,7 +32,6 @@ pub(crate) struct SpanReader<'a> {
 }
 
 /// The attributions of one replica.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ReplicaAttributions {
     pub(crate) source: Arc<dyn AttributionSource>,

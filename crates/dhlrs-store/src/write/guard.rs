@@ -45,12 +45,7 @@ impl Guards<'_> {
             | Extra::Locked(_) | Extra::Settle { .. }
             | Extra::Lead(_)
             | Extra::Once(_) | Extra::Series(_) => Ok(()),
-            // `Unsupported` would tell the caller that the write has not consumed its session counter.
-            _ => Err(Refusal::new(
-                RefusalKind::Invalid,
-                "the write uses an option that this store does not support: check that its node is not older than the client",
-            )),
-        })
+            })
     }
 
     fn check_position(&self, topic: &str, position: &str) -> Result<(), Refusal> {

@@ -9,7 +9,6 @@ use crate::state::head::Head;
 use crate::state::session::Verdict;
 
 /// The name prefix of the root attributes that store the position in a topic of commands.
-#[doc(hidden)]
 pub const CONSUMED_PREFIX: &str = "consumed:";
 
 /// The decision on an intent before its edits are validated.

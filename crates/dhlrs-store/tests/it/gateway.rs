@@ -368,11 +368,11 @@ impl Gateway {
             return self.ask_centre_port(request);
         }
         let before = number(self.centre.store.published(), "site.count");
-        let answer = self.centre.ask(remote(), request.try_into().unwrap());
+        let answer = self.centre.ask(remote(), request);
         self.centre.outputs.clear();
         let after = number(self.centre.store.published(), "site.count");
         self.arrived.extend(after.filter(|_| after != before));
-        answer.map(Reply::from)
+        answer
     }
 
     fn ask_centre_port(&mut self, request: Request) -> Answer {

@@ -1,6 +1,5 @@
 //! A retried write gets the answer that a released version has stored. `tests/released/record.sh` has the writes.
 
-use std::fs;
 use std::sync::Arc;
 
 use dhlrs_bag::{Edit, MsgId};
@@ -164,7 +163,7 @@ impl Opened {
 
 /// A replica opens only with the key that has written its events.
 fn shop_key() -> SecretKey {
-    let hex = fs::read_to_string(format!("{SHOP}/identity")).unwrap();
+    let hex = include_str!("../released/af13269/identity");
     let byte = |at: usize| u8::from_str_radix(&hex[2 * at..][..2], 16).unwrap();
     SecretKey::from_bytes(std::array::from_fn(byte))
 }

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 /// An interface whose calls and options have other names than those of Rust.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interface {
     CommandLine,
@@ -21,7 +20,6 @@ macro_rules! kinds {
         }
 
         impl NoteKind {
-            #[doc(hidden)]
             pub const ALL: &[Self] = &[$(Self::$kind),*];
 
             /// The kind's name in JSON, such as `dotted_label`. It never changes.

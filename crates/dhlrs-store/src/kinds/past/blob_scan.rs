@@ -12,7 +12,6 @@ const HASH_DIGITS: usize = 64;
 
 /// A result of `false` only means that the tree must be checked: the hash may have been overwritten, or may not refer
 /// to a blob.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct BlobScan {
     present: BTreeSet<BlobHash>,

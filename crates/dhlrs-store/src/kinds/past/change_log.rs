@@ -27,7 +27,6 @@ const FOUND_BYTES_MAX: u64 = 32 << 20;
 const TREE_BYTES_PER_CHUNK_BYTE: u64 = 3;
 
 /// The files from which the history of a store is read.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ChangeLogReader {
     pub store: StoreAddress,

@@ -26,7 +26,6 @@ pub struct BranchChange {
     pub further: usize,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Trail {
     /// The last revisions that have changed the branch, the newest first. The last removal is always retained.

@@ -14,7 +14,6 @@ use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::salvage::Salvage;
 
 /// An old replica, loaded from its log, together with its author key.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct OldCopy(Box<Replica>);
 

@@ -18,7 +18,6 @@ use crate::kinds::answer_trees::Shown;
 use crate::kinds::ruled::nodes::branch;
 
 /// The maximum size in bytes of the JSON facts for one evaluation.
-#[doc(hidden)]
 pub const EVALUATION_BYTES_MAX: usize = 64 << 10;
 /// The maximum number of partial matches and compared fact pairs per evaluation. The evaluation blocks the node.
 const WORK_MAX: u64 = 100_000;

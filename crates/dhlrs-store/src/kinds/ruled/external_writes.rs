@@ -216,7 +216,6 @@ fn check_sources(
 /// # Errors
 ///
 /// Returns a description of the error, with a suggested fix.
-#[doc(hidden)]
 pub fn check_writes(
     rules: &Rules,
     mirrors: &BTreeSet<StoreName>,

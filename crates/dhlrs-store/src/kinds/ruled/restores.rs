@@ -11,7 +11,6 @@ use crate::kinds::ruled::nodes::{FAILED, FIRED, WAITING};
 use crate::port::Revised;
 
 /// The reason of a restore to which rules react.
-#[doc(hidden)]
 pub const RESTORED_WITH_REACTIONS: &str = "restored";
 
 /// The attribute that marks a reaction record whose match reappeared because of a restore.

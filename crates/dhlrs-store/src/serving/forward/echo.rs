@@ -32,7 +32,6 @@ impl Sender {
 }
 
 /// Recognises the echoes of a store among the commands of a topic.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct EchoFilter {
     forwards: Vec<Sender>,

@@ -35,7 +35,6 @@ pub enum Unpublished {
 }
 
 /// The next part of a publication's backlog.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Lacking {
     /// The cursor just before these revisions. It replaces the driver's cursor.
@@ -50,7 +49,6 @@ pub struct Lacking {
 }
 
 /// A fact that the driver has learnt about a topic.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum TopicFinding {
     Gap(GapCause),

@@ -31,7 +31,6 @@ pub(super) struct Untranslated {
 }
 
 /// A revision that a topic lacks.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PendingRevision(pub(super) Pending);
 

@@ -17,7 +17,6 @@ use super::touched::{Touched, TreePair};
 use crate::error::{StoreError, StoreErrorKind};
 
 /// The declaration of an index.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexedField {
     // The indexed records. Invariant: the pattern has the form `BAG.*`.

@@ -13,7 +13,6 @@ use crate::port::long_read::Computed;
 use crate::state::State;
 use crate::state::attribution_files::ReplicaAttributions;
 
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PastEvents {
     own: Box<Replicated>,
