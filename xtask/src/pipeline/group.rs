@@ -21,6 +21,8 @@ const GROUPS: &[(&str, &str, Group)] = &[
     ("dhlrs-cli/it", "manual::the_readme", Group::Readme),
     ("dhlrs-cli/it", "demo::tells_its_story", Group::Demo),
     ("dhlrs-cli/it", "cluster::kills::", Group::Cluster),
+    // CI runs these cases by Rust and HTTP in each kind of store, and by the command line in a strong store.
+    ("dhlrs-cli/conformance", "command_line::all_cases_pass_in_the_other_stores", Group::Endurance),
     ("dhlrs-cluster/it", "processes::", Group::Edge),
     ("dhlrs-cluster/it", "programs::", Group::Edge),
     ("dhlrs-cluster/it", "", Group::Simulated),
@@ -57,6 +59,8 @@ pub(super) enum Group {
     Simulated,
     Transports,
     Topics,
+    /// Tests that only run beside the long forms.
+    Endurance,
     /// Every test without another group.
     Edge,
     /// Tests that a step runs in a way of its own.
