@@ -42,6 +42,7 @@ const SHIPPED: &[&str] = &[
     "crates/dhlrs-cli/tests/released/README.md",
     "crates/dhlrs-merge-testkit/examples",
     "crates/dhlrs-reducer/examples",
+    "crates/dhlrs-store/tests/released/README.md",
     "crates/dhlrs-tree/examples",
     "crates/dhlrs/examples",
     "docs",

@@ -251,12 +251,8 @@ impl Administration {
                 self.share_principals(name).await?;
                 AdminReply::StoreAdded { is_new: false }
             }
-            AdminRequest::AddStore {
-                name,
-                is_replicated,
-                root,
-            } => AdminReply::StoreAdded {
-                is_new: self.stores.add(&name, is_replicated, root, false).await?,
+            AdminRequest::AddStore { name } => AdminReply::StoreAdded {
+                is_new: self.stores.add(&name, false, None, false).await?,
             },
             AdminRequest::Invite {
                 key,

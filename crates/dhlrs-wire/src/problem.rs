@@ -226,9 +226,9 @@ kinds! {
     /// A connected process cannot join the cluster.
     MemberMismatch, "member_mismatch",
         "stop that process, or give it the cluster's version and options and an empty directory";
-    /// Another cluster member has different options from this member, or runs a version too old to support the options.
+    /// Another cluster member has different options from this member.
     MemberOptions, "member_options",
-        "restart the members one by one, with the same version and options";
+        "restart the members one by one, with the same options";
     /// The disk of a member, or the link to it, is too slow for the election timeout.
     MemberSlow, "member_slow",
         "give all members a longer --election-timeout, or start the affected member with --never-vote";

@@ -238,8 +238,8 @@ impl Refusal {
     /// The inverse of [`of_edit`](Self::of_edit).
     #[must_use]
     pub fn without_edit(&self) -> Self {
-        let prefix = self.edit.map(|index| format!("edit {index}: "));
-        let reason = prefix.and_then(|prefix| self.message.strip_prefix(&prefix));
+        let start = self.edit.map_or(0, |index| format!("edit {index}: ").len());
+        let reason = self.message.get(start..);
         Self::new(self.kind, reason.unwrap_or(&self.message)).with_cause(self.cause)
     }
 

@@ -32,6 +32,8 @@ const TESTS: &[&str] = &[
 const EXEMPT: &[&str] = &[
     // Stored data of releases has some facts only as words.
     "/migrate.rs",
+    // Logs, spools and topics store the purpose of a write as its reason.
+    "dhlrs-wire/src/purpose.rs",
     "-testkit/",
     // These look for the user's own argument in a message.
     "dhlrs-cli/src/arguments/home.rs",

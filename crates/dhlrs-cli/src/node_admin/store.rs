@@ -74,10 +74,6 @@ fn request(store: &StoreOption) -> Result<AdminRequest, Failure> {
             fetches_attachments,
             retains_all,
         },
-        StoreKind::Owned => AdminRequest::AddStore {
-            name,
-            is_replicated: false,
-            root: None,
-        },
+        StoreKind::Owned => AdminRequest::AddStore { name },
     })
 }

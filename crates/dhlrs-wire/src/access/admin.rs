@@ -19,11 +19,10 @@ pub enum AdminRequest {
         /// Whether the receiving cluster member also asks all other members to apply the edit.
         at_all_members: bool,
     },
+    /// Adds an owned store.
     AddStore {
         #[serde(with = "text")]
         name: StoreName,
-        is_replicated: bool,
-        root: Option<PublicKey>,
     },
     Invite {
         /// The public key of the invitation.

@@ -121,8 +121,6 @@ fn admin_request(name: &str) -> AdminRequest {
         },
         "add store" => AdminRequest::AddStore {
             name: "third".parse().unwrap(),
-            is_replicated: false,
-            root: None,
         },
         "invite" => AdminRequest::Invite {
             key: Identity::from_seed([4; 32]).key(),
