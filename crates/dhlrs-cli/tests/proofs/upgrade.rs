@@ -2,6 +2,7 @@
 
 mod backlog;
 mod cluster;
+mod large_stores;
 mod refusals;
 
 use dhlrs_process_testkit::{TestNode, eventually};
