@@ -592,4 +592,5 @@ async fn send(node: &NodeHandle, inputs: Vec<Input>) {
 
 fn refusal_of(error: &Error) -> Refusal {
     Refusal::new(error.refusal().unwrap_or(RefusalKind::Unavailable), error)
+        .with_cause(error.refusal_cause())
 }

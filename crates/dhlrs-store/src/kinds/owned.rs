@@ -123,7 +123,8 @@ pub(crate) fn order(
         // This refusal consumes the intent's session counter. `Unsupported` would tell the caller that the counter was
         // not consumed.
         let refusal = not_replicated("events");
-        return Err(Refusal::new(RefusalKind::Invalid, refusal.message()));
+        let invalid = Refusal::new(RefusalKind::Invalid, refusal.message());
+        return Err(invalid.with_cause(refusal.specific_cause()));
     }
     let Head {
         bag,

@@ -83,7 +83,7 @@ impl Permit {
 
     /// The error for a line such as `write sales read prices`. Accepting that line would grant write access to
     /// `prices`.
-    pub const ONE_RIGHT: &str = "a line can have only one right: put each further right on its own line. If a store has \
+    const ONE_RIGHT: &str = "a line can have only one right: put each further right on its own line. If a store has \
         the same name as a right, add a slash, as in `read/`";
 
     #[must_use]
@@ -151,7 +151,7 @@ impl Permit {
 }
 
 impl PermitPlace {
-    /// Parses the scope of a key. Released versions accept a laxer syntax for the scopes of tokens.
+    /// Parses the scope of a key.
     ///
     /// # Errors
     ///

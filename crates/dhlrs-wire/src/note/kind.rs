@@ -16,7 +16,7 @@ macro_rules! kinds {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[non_exhaustive]
         pub enum NoteKind {
-            $($(#[$docs])* $kind,)*
+            $($(#[$docs])* #[serde(rename = $name)] $kind,)*
         }
 
         impl NoteKind {
