@@ -29,6 +29,8 @@ pub(crate) struct Process {
     pub(crate) results: BTreeMap<u32, Result<Vec<Vec<u8>>>>,
     /// The server. `None`: there is no link.
     pub(crate) base: Option<Arc<Peer>>,
+    /// Whether the console has the warning that the server has another protocol version.
+    has_warned_of_version: bool,
     /// The failure of a log. Once this is set, nothing is logged or acknowledged.
     failure: Option<Failure>,
     /// Monotonic time in ms at which the first sleeping task wakes. `None`: no task is sleeping.
@@ -77,6 +79,7 @@ impl Process {
             followed: BTreeMap::new(),
             results: BTreeMap::new(),
             base: None,
+            has_warned_of_version: false,
             failure: None,
             wake_ms: None,
             has_advanced: false,
@@ -187,6 +190,12 @@ impl Process {
             Output::LinkDown { link, ending, .. } => {
                 self.base = None;
                 self.kept.values_mut().for_each(|kept| kept.fetched.clear());
+                if ending.kind == EndingKind::Version
+                    && !std::mem::replace(&mut self.has_warned_of_version, true)
+                {
+                    self.instructions
+                        .push_back(Instruction::new("warning", 0).with_text(ending.to_string()));
+                }
                 let key = match ending.kind {
                     EndingKind::Denied => "denied",
                     EndingKind::WrongKey => "other_base",

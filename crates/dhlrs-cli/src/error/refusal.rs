@@ -2,6 +2,7 @@
 
 use dhlrs::transport::{TransportError, TransportErrorKind, TransportUrl};
 use dhlrs::{Error, ErrorKind, NodeError, NodeErrorKind};
+use dhlrs_link::EndingKind;
 use dhlrs_wire::{Refusal, RefusalCause, RefusalKind};
 
 use crate::error::{Exit, Failure, FailureKind};
@@ -72,7 +73,10 @@ impl From<NodeError> for Failure {
             _ if is_refused_by_broker(&error) => failure.hint(
                 "check --credentials FILE, --tls-ca FILE, and the rights and settings that docs/guides/transports.md lists for the broker",
             ),
-            // This process rejected the server's TLS certificate before sending its own key.
+            _ if error.ending().is_some_and(|ending| ending.kind == EndingKind::Version) => {
+failure.hint("use the same version of dhlrs at both ends; CHANGELOG.md has the steps of an upgrade")
+}
+// This process rejected the server's TLS certificate before sending its own key.
             _ if is_of_certificate(&error) => {
                 failure.hint(
                     "trust the node's certificate authority with --tls-ca FILE, or replace its certificate; \

@@ -73,6 +73,10 @@ fn refuses_a_command(of_node: Version, of_command: Version, name: &str) {
     let set = ["set", &at("a"), "1", "--via", hub.url()];
     let errors = Program::new(of_command).try_run(&set, "").unwrap_err();
     assert!(asks_for_upgrade(&errors, name), "{errors}");
+    assert!(
+        of_command == Version::Earlier || errors.contains("use the same version"),
+        "{errors}"
+    );
     await_refusal(hub.process(), name);
     assert_eq!(hub.count(), 0);
 }
