@@ -8,7 +8,7 @@ use bytes::Bytes;
 use dhlrs_link::{Ending, EndingKind, Party};
 use dhlrs_process_testkit::Random;
 use dhlrs_wire::{
-    Message, Read as ReadRequest, ReadTree, Request, RequestMessage, Selection, View,
+    Message, Read as ReadRequest, ReadTree, RefusalCause, Request, RequestMessage, Selection, View,
 };
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
@@ -105,17 +105,12 @@ impl Attack {
             Self::PathOfDots => {
                 let mut attempt = by.greet(|frame| frame);
                 attempt.send(path_of_dots(by.name()), |frame| frame);
-                told(attempt, &[EndingKind::Violation])
+                not_decoded(attempt)
             }
             Self::UnknownOp => {
                 let mut attempt = by.greet(|frame| frame);
-                let mut message = request(by.name(), Request::Status { is_detailed: false });
-                // The op is the last byte, and this one says that another follows.
-                let last = message.len() - 1;
-                message[last] = 0xff;
-                message.push(1);
-                attempt.send(message, |frame| frame);
-                told(attempt, &[EndingKind::Violation])
+                attempt.send(unknown_op(by.name()), |frame| frame);
+                not_decoded(attempt)
             }
             Self::TruncatedFrame => {
                 let mut attempt = by.greet(|frame| frame);
@@ -137,6 +132,17 @@ fn told(attempt: Attempt, expected: &[EndingKind]) -> String {
     assert!(expected.contains(&kind), "{kind:?}: {message}");
     assert!(!message.is_empty());
     message.into()
+}
+
+/// The other side refuses the request, because it cannot decode it.
+fn not_decoded(attempt: Attempt) -> String {
+    let refusal = attempt.refusal();
+    assert_eq!(
+        refusal.specific_cause(),
+        Some(RefusalCause::CannotDecode),
+        "{refusal}"
+    );
+    refusal.to_string()
 }
 
 fn read(path: &str) -> Request {
@@ -161,6 +167,20 @@ fn request(source: &str, request: Request) -> Vec<u8> {
         principal: None,
     };
     Message::Request(Box::new(message)).encode().unwrap()
+}
+
+fn unknown_op(source: &str) -> Vec<u8> {
+    let mut message = request(source, Request::Status { is_detailed: false });
+    // Two requests first differ in their op.
+    let other = request(source, read(PLACEHOLDER));
+    let at = message
+        .iter()
+        .zip(&other)
+        .position(|(a, b)| a != b)
+        .unwrap();
+    // The op 255, in groups of seven bits.
+    message.splice(at..=at, [0xff, 1]);
+    message
 }
 
 /// A request that no program of ours could make: the path is put into its encoding.

@@ -11,9 +11,11 @@ use dhlrs_identity::{
     Domain, Ed25519Signer, PublicKey, SecretKey, Signature, Verifier, VerifyError,
 };
 use dhlrs_link::{
-    ChannelProperties, Config, Ending, LinkId, LinkInput, LinkOutput, Links, Medium, Peer, Side,
+    ChannelProperties, Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Medium,
+    Peer, Side,
 };
 use dhlrs_process_testkit::PATIENCE;
+use dhlrs_wire::Refusal;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client};
 
@@ -35,6 +37,7 @@ pub(crate) struct Attempt {
     greeting: Vec<LinkOutput>,
     peer: Option<Arc<Peer>>,
     ending: Option<Ending>,
+    refusal: Option<Refusal>,
 }
 
 /// Accepts any peer, because only the other side is under test.
@@ -107,6 +110,7 @@ impl Attacker {
             greeting,
             peer: None,
             ending: None,
+            refusal: None,
         }
     }
 
@@ -172,10 +176,25 @@ impl Attempt {
     pub(crate) fn ending(mut self) -> Ending {
         while self.ending.is_none() {
             self.hear(&|frame| frame);
+            assert!(self.refusal.is_none(), "{:?}", self.refusal);
         }
         let ending = self.ending.take().unwrap();
         self.hang_up();
         ending
+    }
+
+    /// Why the other side refused a request. It must keep the link, which this side then ends.
+    pub(crate) fn refusal(mut self) -> Refusal {
+        while self.refusal.is_none() {
+            self.hear(&|frame| frame);
+            assert!(self.ending.is_none(), "{:?}", self.ending);
+        }
+        let mut outputs = Vec::new();
+        self.links
+            .end(now(), LINK, EndingKind::Done, "done", &mut outputs);
+        self.carry_out(outputs, &|frame| frame);
+        self.hang_up();
+        self.refusal.unwrap()
     }
 
     /// Why the other side closed the WebSocket.
@@ -224,6 +243,13 @@ impl Attempt {
                 }
                 LinkOutput::Up { peer, .. } => self.peer = Some(peer),
                 LinkOutput::Down { ending, .. } => self.ending = Some(ending),
+                LinkOutput::Message { message, .. } => {
+                    if let Ok(dhlrs_wire::Message::Reply { result, .. }) =
+                        dhlrs_wire::Message::decode(&message)
+                    {
+                        self.refusal = result.err().map(|refusal| *refusal);
+                    }
+                }
                 _ => {}
             }
         }
