@@ -4,6 +4,7 @@ mod announcements;
 mod blob_slices;
 mod gate;
 pub(crate) mod lane;
+mod other_versions;
 mod partial_pieces;
 pub(crate) mod routes;
 pub(crate) mod send_queue;
@@ -23,6 +24,7 @@ use crate::config::Config;
 use crate::peers::announcements::Rounds;
 use crate::peers::blob_slices::Slicing;
 use crate::peers::gate::{Gate, NOT_LISTED};
+use crate::peers::other_versions::OtherVersions;
 use crate::peers::routes::Routes;
 use crate::peers::send_queue::SendQueues;
 use crate::port::Output;
@@ -50,6 +52,7 @@ pub(crate) struct Peers {
     slicing: Slicing,
     /// Number of refused frames and messages, in addition to the refusals that the links count.
     refused_messages: u64,
+    pub(crate) other_versions: OtherVersions,
 }
 
 #[derive(Debug)]
@@ -118,6 +121,7 @@ impl Peers {
             queues: SendQueues::default(),
             slicing: Slicing::default(),
             refused_messages: 0,
+            other_versions: OtherVersions::default(),
         }
     }
 

@@ -250,6 +250,9 @@ kinds! {
     /// The node is not connected to one of its `--connect` URLs.
     LinkDown, "link_down",
         "check the URL, the network and the remote node; this node retries automatically";
+    /// Within the last two minutes, a peer was refused because it has another protocol version.
+    OtherVersion, "other_version",
+        "restart the older node with the newer program; a cluster resumes once a majority has one version, without `dhlrs cluster recover`";
     /// A listener accepts no connections.
     ListenerDown, "listener_down",
         "check the broker or daemon at this URL; if the listener has stopped, restart the node";

@@ -12,6 +12,19 @@ fn asks_for_upgrade(text: &str, name: &str) -> bool {
     text.contains(&format!("upgrade node `{name}")) && text.contains("its data is kept")
 }
 
+/// Whether a status in JSON has a problem `other_version` that passes [`asks_for_upgrade`].
+fn lists_other_version(status: &str, name: &str) -> bool {
+    let status: serde_json::Value = status.parse().unwrap();
+    status["problems"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .any(|problem| {
+            problem["kind"] == "other_version"
+                && asks_for_upgrade(problem["message"].as_str().unwrap(), name)
+        })
+}
+
 /// Waits until the log of a process passes [`asks_for_upgrade`].
 #[track_caller]
 fn await_refusal(process: &TestNode, name: &str) {

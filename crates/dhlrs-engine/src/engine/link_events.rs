@@ -38,6 +38,7 @@ impl Step<'_> {
                 ending,
             } => {
                 self.replication.twins.note_ending(now, &ending);
+                router.peers.other_versions.note_ending(now, &ending);
                 if was_up
                     && let Some(peer) = &peer
                     && router.peers.is_gone(peer)

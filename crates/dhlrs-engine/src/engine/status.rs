@@ -144,6 +144,7 @@ impl Step<'_> {
             self.replication
                 .problems(now, self.router.peers, self.router.stores),
         );
+        problems.extend(self.router.peers.other_versions.problems(now));
         problems.extend(self.router.cluster.clock_problems(now));
         problems.extend(self.router.stores.memory_problem());
         let topics = self.topics();

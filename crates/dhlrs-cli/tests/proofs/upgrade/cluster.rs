@@ -10,7 +10,7 @@ use dhlrs_broker_testkit::free_ports;
 use dhlrs_process_testkit::{eventually, until};
 use serde_json::{Map, Value as Json, json};
 
-use super::await_refusal;
+use super::{await_refusal, lists_other_version};
 use crate::members::{MEMBERS, Members};
 use crate::program::{Program, Version};
 
@@ -62,6 +62,8 @@ fn upgrade(members: &mut Members<'_>, present: &Program, writer: &Writer) {
     writer.await_writes();
     until("the first member answers", || readiness(first).is_some());
     assert_eq!(readiness(first), Some(503));
+    let status = call(first, "GET /status", "", "").unwrap().body;
+    assert!(lists_other_version(&status, ""), "{status}");
 
     members.stop(1);
     let before = writer.acknowledged();

@@ -1,6 +1,6 @@
 //! The two versions do not link. Both ends name the node that needs the upgrade, and that node keeps its writes.
 
-use super::{asks_for_upgrade, await_refusal};
+use super::{asks_for_upgrade, await_refusal, lists_other_version};
 use crate::node::{Node, STORE, at, meet_with};
 use crate::program::{Program, Version};
 
@@ -58,6 +58,8 @@ fn is_refused_until_upgraded(late: &mut Node, early: &mut Node) {
     let name = format!("{}/main`", late.name());
     await_refusal(early.process(), &name);
     await_refusal(late.process(), &name);
+    let status = early.ask(&["status", "--json"]);
+    assert!(lists_other_version(&status, &name), "{status}");
     assert_eq!((early.count(), late.count()), (3 * WRITES, 3 * WRITES));
 
     late.terminate();
