@@ -59,7 +59,7 @@ use crate::serving::forward::lifecycle::Forwarding;
 use crate::serving::resolve::Resolving;
 use crate::state::{Phase, State};
 
-/// One store as a state machine without IO. [`handle`](Self::handle) takes an [`Input`](crate::Input) and returns the actions that follow
+/// One store as a state machine without IO. [`step`](Self::step) takes an [`Input`](crate::Input) and returns the actions that follow
 /// from it.
 ///
 /// Every change passes the same five steps: intent, order, log, apply, notify. The kind of the store decides what is written.
@@ -131,7 +131,7 @@ impl Store {
     }
 
     /// Creates a read-only copy of another store. The mirror polls its source through
-    /// [`ExtendedOutput::Errand`](crate::ExtendedOutput::Errand), so it needs a driver of the extended port.
+    /// [`Output::Errand`](crate::Output::Errand).
     ///
     /// # Errors
     ///

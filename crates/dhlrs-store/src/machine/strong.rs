@@ -32,8 +32,8 @@ use crate::write::apply::is_of_overlays;
 use crate::write::commit::Committer;
 
 impl Store {
-    /// Creates a store that the members of a cluster replicate. Its log is their Raft group, so it needs a driver of
-    /// the extended port, such as `dhlrs-cluster`. The store opens immediately, as an empty follower.
+    /// Creates a store that the members of a cluster replicate. Its log is their Raft group, so it needs a driver with
+    /// Raft, such as `dhlrs-cluster`. The store opens immediately, as an empty follower.
     ///
     /// # Errors
     ///

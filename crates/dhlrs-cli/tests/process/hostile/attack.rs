@@ -12,7 +12,7 @@ use dhlrs_wire::{
 };
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
-use super::peer::{Attacker, Attempt};
+use super::peer::{Attacker, Reaction};
 
 const AUTH: u8 = 2;
 const DOTS: usize = 10_000;
@@ -79,12 +79,18 @@ impl Attack {
             Self::RandomFrame => {
                 let mut attempt = by.knock();
                 attempt.send_frame(noise(&mut random));
-                told(attempt, &[EndingKind::Malformed, EndingKind::Violation])
+                told(
+                    attempt.reaction(),
+                    &[EndingKind::Malformed, EndingKind::Violation],
+                )
             }
             Self::RandomFrameLater => {
                 let mut attempt = by.greet(|frame| frame);
                 attempt.send_frame(noise(&mut random));
-                told(attempt, &[EndingKind::Malformed, EndingKind::Violation])
+                told(
+                    attempt.reaction(),
+                    &[EndingKind::Malformed, EndingKind::Violation],
+                )
             }
             Self::HugeFrame => {
                 let mut attempt = by.greet(|frame| frame);
@@ -100,17 +106,17 @@ impl Attack {
                     AUTH => spoiled(&frame, |bytes| bytes[1 + bit / 8] ^= 1 << (bit % 8)),
                     _ => frame,
                 });
-                told(attempt, &[EndingKind::BadSignature])
+                told(attempt.reaction(), &[EndingKind::BadSignature])
             }
             Self::PathOfDots => {
                 let mut attempt = by.greet(|frame| frame);
                 attempt.send(path_of_dots(by.name()), |frame| frame);
-                not_decoded(attempt)
+                not_decoded(attempt.reaction())
             }
             Self::UnknownOp => {
                 let mut attempt = by.greet(|frame| frame);
                 attempt.send(unknown_op(by.name()), |frame| frame);
-                not_decoded(attempt)
+                not_decoded(attempt.reaction())
             }
             Self::TruncatedFrame => {
                 let mut attempt = by.greet(|frame| frame);
@@ -119,15 +125,23 @@ impl Attack {
                 attempt.send(message, |frame| {
                     frame.slice(..1 + throw % (frame.len() - 1))
                 });
-                told(attempt, &[EndingKind::Malformed, EndingKind::Violation])
+                // If the id of the request has arrived, only the request fails.
+                match attempt.reaction() {
+                    refused @ Reaction::Refused(_) => not_decoded(refused),
+                    ended @ Reaction::Ended(_) => {
+                        told(ended, &[EndingKind::Malformed, EndingKind::Violation])
+                    }
+                }
             }
         }
     }
 }
 
 /// The other side says why it ends the link, and it is one of these reasons.
-fn told(attempt: Attempt, expected: &[EndingKind]) -> String {
-    let Ending { by, kind, message } = attempt.ending();
+fn told(reaction: Reaction, expected: &[EndingKind]) -> String {
+    let Reaction::Ended(Ending { by, kind, message }) = reaction else {
+        panic!("the link must end: {reaction:?}");
+    };
     assert_eq!(by, Party::Peer, "{message}");
     assert!(expected.contains(&kind), "{kind:?}: {message}");
     assert!(!message.is_empty());
@@ -135,8 +149,10 @@ fn told(attempt: Attempt, expected: &[EndingKind]) -> String {
 }
 
 /// The other side refuses the request, because it cannot decode it.
-fn not_decoded(attempt: Attempt) -> String {
-    let refusal = attempt.refusal();
+fn not_decoded(reaction: Reaction) -> String {
+    let Reaction::Refused(refusal) = reaction else {
+        panic!("the link must go on: {reaction:?}");
+    };
     assert_eq!(
         refusal.specific_cause(),
         Some(RefusalCause::CannotDecode),

@@ -40,6 +40,12 @@ pub(crate) struct Attempt {
     refusal: Option<Refusal>,
 }
 
+#[derive(Debug)]
+pub(crate) enum Reaction {
+    Refused(Refusal),
+    Ended(Ending),
+}
+
 /// Accepts any peer, because only the other side is under test.
 struct Gullible;
 
@@ -172,29 +178,23 @@ impl Attempt {
         self.socket.get_mut()
     }
 
-    /// Why the other side ended the link, in its own words.
-    pub(crate) fn ending(mut self) -> Ending {
-        while self.ending.is_none() {
+    /// Waits until the other side refuses a request or ends the link.
+    pub(crate) fn reaction(mut self) -> Reaction {
+        let reaction = loop {
+            if let Some(ending) = self.ending.take() {
+                break Reaction::Ended(ending);
+            }
+            if let Some(refusal) = self.refusal.take() {
+                let mut outputs = Vec::new();
+                self.links
+                    .end(now(), LINK, EndingKind::Done, "done", &mut outputs);
+                self.carry_out(outputs, &|frame| frame);
+                break Reaction::Refused(refusal);
+            }
             self.hear(&|frame| frame);
-            assert!(self.refusal.is_none(), "{:?}", self.refusal);
-        }
-        let ending = self.ending.take().unwrap();
+        };
         self.hang_up();
-        ending
-    }
-
-    /// Why the other side refused a request. It must keep the link, which this side then ends.
-    pub(crate) fn refusal(mut self) -> Refusal {
-        while self.refusal.is_none() {
-            self.hear(&|frame| frame);
-            assert!(self.ending.is_none(), "{:?}", self.ending);
-        }
-        let mut outputs = Vec::new();
-        self.links
-            .end(now(), LINK, EndingKind::Done, "done", &mut outputs);
-        self.carry_out(outputs, &|frame| frame);
-        self.hang_up();
-        self.refusal.unwrap()
+        reaction
     }
 
     /// Why the other side closed the WebSocket.
