@@ -46,7 +46,7 @@ pub(crate) fn cost(nodes: usize) -> Result<(f64, f64), Wrong> {
     for edits in all.chunks(EDITS_MAX) {
         pair.write(edits.to_vec())?;
     }
-    pair.exchange(Input::Tick.into(), true)?;
+    pair.exchange(Input::Tick, true)?;
     let changes = (1..=CHANGES).map(|count| set(count * 7_919 % nodes, count));
     let changes: Vec<_> = changes.collect::<Result<_, _>>()?;
     let (bytes, timer) = (pair.bytes, Timer::begin());
