@@ -34,7 +34,7 @@ const isBuilt = DHLRS || !existsSync(manifest);
 const [program, ...prefix] = isBuilt ? [DHLRS ?? "dhlrs"] : ["cargo", "run", "--manifest-path", manifest, "--features", "shared", "--"];
 const node = spawn(program, [
   ...prefix, "serve", "--data", resolve(BOARD_DATA, "node"), "--listen", "ws://127.0.0.1:0",
-  "--require-auth", "--access", resolve(BOARD_DATA, "keys"),
+  "--access", resolve(BOARD_DATA, "keys"),
   "--http", nodeUrl, "--http-origin", pageUrl, "--http-origin", `http://localhost:${BOARD_PORT}`,
   "--http-jwt", resolve(BOARD_DATA, "jwt"), "--http-tokens", resolve(BOARD_DATA, "tokens"),
 ], { stdio: ["ignore", "pipe", "inherit"] });

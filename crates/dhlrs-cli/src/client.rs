@@ -63,7 +63,6 @@ impl Client {
         let begun = Instant::now();
         let mut builder = Node::builder(name()?)
             .client(true)
-            .relay(false)
             .identity(identity(args, json)?);
         let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {
@@ -277,10 +276,9 @@ fn not_reached(cause: NodeError, via: &str, args: &ClientArgs) -> Failure {
     let mut failure = Failure::from(cause);
     if is_denied && via.parse().is_ok_and(|url| is_on_loopback(&url)) {
         failure = failure.hint(
-            "a listener on all addresses admits only listed keys, even from its own machine. Ask an admin to list \
-             your key with `dhlrs access add`, or start the node with `--allow KEY`. If the node does not use \
-             --require-auth, you can also start it with an additional `--listen ws://127.0.0.1:PORT` and connect \
-             there. `dhlrs key` prints your key");
+            "`dhlrs key` prints your key. Ask an admin to list it with `dhlrs access add`, or start the node with \
+             `--allow KEY`. Without an access file, a listener on loopback also admits the user who runs the node, \
+             on Linux and not through a proxy");
     }
     if is_denied && cluster_secret(args).is_some() {
         let hint = format!(

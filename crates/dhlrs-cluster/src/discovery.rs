@@ -406,7 +406,7 @@ async fn keep_linked(
             }
             _ if is_twin => Some(twin.clone()),
             (Some(EndingKind::Myself), _) | (_, NodeErrorKind::Unreachable) => None,
-            (Some(EndingKind::WrongKey), _) | (Some(EndingKind::Denied), _) => Some(format!(
+            (Some(EndingKind::WrongKey), _) => Some(format!(
                 "the process at {url} has a different secret, or is not a member of this cluster"
             )),
             _ => Some(error.to_string()),

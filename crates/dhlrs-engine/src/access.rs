@@ -11,7 +11,7 @@ use dhlrs_link::Admission;
 use dhlrs_path::NodeName;
 use dhlrs_wire::access::{KeyLine, Permit, Principal, PrincipalKind};
 
-pub(crate) use limit::Limit;
+pub(crate) use limit::{Limit, is_for_any_replica};
 pub(crate) use scope_filter::Sight;
 
 /// The parsed content of an access file.
@@ -19,7 +19,6 @@ pub(crate) use scope_filter::Sight;
 pub struct AccessList {
     keys: BTreeMap<PublicKey, Trust>,
     names: Vec<(NodeName, PublicKey)>,
-    removed: BTreeSet<PublicKey>,
     is_provisional: bool,
 }
 
@@ -27,8 +26,9 @@ pub struct AccessList {
 #[derive(Clone, Debug)]
 pub(crate) struct Trust {
     pub(crate) principal: Arc<Principal>,
-    /// The neighbour's restrictions. `None`: the neighbour may read and write everything, and vouches for the processes
-    /// whose requests it relays.
+    /// The neighbour's restrictions. `None`: the neighbour may announce any route, and receive any request. Unless it
+    /// [only syncs](Self::only_syncs), it may also read and write everything, and vouches for the processes whose
+    /// requests it relays.
     limit: Option<Arc<Limit>>,
 }
 
@@ -56,14 +56,6 @@ impl AccessList {
         list
     }
 
-    /// Marks keys as removed, so that connecting over loopback gives them no rights. Any lines for them in the access
-    /// file still apply.
-    #[must_use]
-    pub fn with_removed(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
-        self.removed.extend(keys);
-        self
-    }
-
     /// Sets whether the list only stands in for an access file that a member has yet to copy.
     #[must_use]
     pub const fn provisional(mut self, is_provisional: bool) -> Self {
@@ -71,8 +63,19 @@ impl AccessList {
         self
     }
 
-    pub(crate) fn has_removed(&self, key: &PublicKey) -> bool {
-        self.removed.contains(key)
+    /// Makes the key of the node's user an admin if the list has none, so that nobody is locked out.
+    pub(crate) fn ensure_admin(&mut self, user: PublicKey) {
+        if self.is_provisional || self.keys.values().any(|trust| trust.principal.is_admin()) {
+            return;
+        }
+        let listed = self.keys.get(&user);
+        let name = listed.map_or_else(
+            || user.to_string(),
+            |trust| trust.principal.name().to_owned(),
+        );
+        let principal = Principal::new(PrincipalKind::Key, name, vec![Permit::ADMIN]);
+        self.keys
+            .insert(user, Trust::new(principal, BTreeSet::new()));
     }
 
     pub(crate) fn get(&self, key: &PublicKey) -> Option<&Trust> {
@@ -80,14 +83,12 @@ impl AccessList {
     }
 
     pub(crate) fn add_to(&self, admission: &mut Admission) {
+        admission.require_key();
         if self.is_provisional {
             admission.mark_provisional();
         }
         for key in self.keys.keys() {
             admission.list(*key);
-        }
-        for key in &self.removed {
-            admission.note_removed(*key);
         }
         for (name, key) in &self.names {
             admission.reserve(name.clone(), *key);
@@ -113,6 +114,19 @@ impl Trust {
             Principal::new(kind, key.to_string(), Vec::from_iter(permit)),
             BTreeSet::new(),
         )
+    }
+
+    /// Returns the rights of a peer that this process has dialled, and trusts no further.
+    pub(crate) fn syncing(key: &PublicKey) -> Self {
+        Self {
+            limit: None,
+            ..Self::unlisted(PrincipalKind::Dialled, key, None)
+        }
+    }
+
+    /// Whether the neighbour's own requests may only serve the sync of replicated stores.
+    pub(crate) fn only_syncs(&self) -> bool {
+        self.limit.is_none() && self.principal.permits().is_empty()
     }
 
     pub(crate) fn none(key: &PublicKey) -> Self {

@@ -28,6 +28,7 @@ use crate::config::Config;
 use crate::engine::status::DriverReports;
 use crate::engine::step::Step;
 use crate::peers::Peers;
+use crate::peers::relaying::Relaying;
 use crate::port::member::ClusterNames;
 use crate::port::{Input, Output, Turn};
 use crate::replication::Replication;
@@ -236,10 +237,20 @@ impl Engine {
         self.stores.know_functions(functions);
     }
 
-    /// Sets whether the process relays its neighbours' requests, and announces its routes to neighbours. Relaying is on
-    /// by default. Call this before the first link opens.
-    pub fn set_relay(&mut self, relays: bool) {
-        self.peers.set_relay(relays);
+    /// Sets the neighbours between which the process relays requests. Call this before the first link opens.
+    pub const fn set_relaying(&mut self, relaying: Relaying) {
+        self.peers.set_relaying(relaying);
+    }
+
+    /// Makes the key of the process's user an admin, unless an access list has one. Call this before the first input.
+    pub fn set_user_key(&mut self, key: PublicKey) {
+        self.peers.set_user_key(key);
+    }
+
+    /// How long a neighbour keeps its key. `None`: there is no link session with it.
+    #[must_use]
+    pub fn tenure_of(&self, peer: &dhlrs_link::Peer) -> Option<dhlrs_link::KeyTenure> {
+        self.peers.links().tenure_of(peer)
     }
 
     /// Refuses all requests from neighbours except reads, so that this process signs only its own writes. Replicated
@@ -287,7 +298,7 @@ impl Engine {
         self.peers.require_listing(link);
     }
 
-    /// Returns the principals that a holder's keys would map to, both on loopback and on other connections.
+    /// Returns the principals that a holder's keys would map to, both from the process's own user and at a dialled URL.
     #[must_use]
     pub fn principals_of(&self, holder: &Holder) -> Vec<(PublicKey, Arc<Principal>)> {
         self.peers.principals_of(holder)

@@ -6,6 +6,7 @@ mod gate;
 pub(crate) mod lane;
 mod other_versions;
 mod partial_pieces;
+pub(crate) mod relaying;
 pub(crate) mod routes;
 pub(crate) mod send_queue;
 mod sending;
@@ -15,7 +16,9 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{Ending, EndingKind, LinkId, LinkOutput, Links, Medium, Party, Peer};
+use dhlrs_link::{
+    Approach, Ending, EndingKind, LinkId, LinkOutput, Links, Medium, NOT_LISTED, Party, Peer,
+};
 use dhlrs_path::NodeName;
 use dhlrs_wire::{LineReport, Message, Route, Undecodable, WireError};
 
@@ -23,8 +26,9 @@ use crate::access::Trust;
 use crate::config::Config;
 use crate::peers::announcements::Rounds;
 use crate::peers::blob_slices::Slicing;
-use crate::peers::gate::{Gate, NOT_LISTED};
+use crate::peers::gate::Gate;
 use crate::peers::other_versions::OtherVersions;
+use crate::peers::relaying::Relaying;
 use crate::peers::routes::Routes;
 use crate::peers::send_queue::SendQueues;
 use crate::port::Output;
@@ -38,8 +42,7 @@ pub(crate) struct Peers {
     is_announced: bool,
     /// An additional name that the process announces: its cluster's name.
     alias: Option<NodeName>,
-    /// Whether the process relays its neighbours' requests.
-    relays: bool,
+    relaying: Relaying,
     links: Links,
     gate: Gate,
     /// Events of the links that the engine has not processed yet.
@@ -59,6 +62,8 @@ pub(crate) struct Peers {
 pub(crate) struct Neighbour {
     pub(crate) peer: Arc<Peer>,
     pub(crate) trust: Trust,
+    /// Whether this process has dialled the neighbour at a configured URL. False for a member of its cluster.
+    is_dialled: bool,
     /// The routes last announced to the neighbour. `None`: the next announcement is sent even if it is empty.
     announced: Option<Vec<Route>>,
     /// Whether the neighbour has sent an announcement.
@@ -111,7 +116,7 @@ impl Peers {
             key: signer.public_key(),
             is_announced: config.announced,
             alias: None,
-            relays: true,
+            relaying: Relaying::default(),
             gate: Gate::new(signer.public_key(), config.link.admission.clone()),
             links: Links::new(config.link.clone(), signer, verifier, entropy),
             events: VecDeque::new(),
@@ -143,14 +148,6 @@ impl Peers {
 
     pub(crate) const fn routes_mut(&mut self) -> &mut Routes {
         &mut self.routes
-    }
-
-    pub(crate) const fn relays(&self) -> bool {
-        self.relays
-    }
-
-    pub(crate) const fn set_relay(&mut self, relays: bool) {
-        self.relays = relays;
     }
 
     pub(crate) fn neighbour(&self, name: &NodeName) -> Option<&Neighbour> {
@@ -265,12 +262,15 @@ impl Peers {
         clock_ms: u64,
         out: &mut Vec<Output>,
     ) {
-        let trust = self.gate.trust(&peer.key, self.links.takes_anybody(link));
+        let approach = self.links.approach(link);
+        let trust = self.gate.trust(&peer.key, approach);
+        let is_dialled = matches!(approach, Approach::Dialled | Approach::DialledOwnUser);
         let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let neighbour = Neighbour {
             clock_ahead_ms: signed(clock_ms) - signed(now.wall_ms),
             peer: peer.clone(),
             trust: trust.clone().unwrap_or_else(|| Trust::none(&peer.key)),
+            is_dialled: is_dialled && !self.is_member_key(&peer.key),
             announced: None,
             has_announced: false,
         };

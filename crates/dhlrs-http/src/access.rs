@@ -45,20 +45,11 @@ pub(crate) fn check_site(
     };
     let host = text("host").or_else(|| request.uri.authority().map(Authority::as_str));
     let host = host.unwrap_or_default();
-    match options.callers {
-        Callers::None => {
-            return Err(
-                Failure::denied("this router is not configured to accept any caller")
-                    .hint("set `tokens` or `trust_all_callers` in the router's options"),
-            );
-        }
-        Callers::All if !is_known_host(options, host) => {
-            return Err(Failure::denied(
-                "the node has no access tokens, so the `Host` header must be a loopback name",
-            )
-            .hint("use localhost or 127.0.0.1, or start the node with --http-tokens FILE"));
-        }
-        _ => {}
+    if !options.callers.need_tokens() && !is_known_host(options, host) {
+        return Err(Failure::denied(
+            "the node has no access tokens, so the `Host` header must be a loopback name",
+        )
+        .hint("use localhost or 127.0.0.1, or start the node with --http-tokens FILE"));
     }
     let Some(origin) = text("origin") else {
         let is_foreign = matches!(text("sec-fetch-site"), Some("cross-site" | "same-site"));
@@ -104,13 +95,34 @@ fn is_known_host(options: &Options, host: &str) -> bool {
 /// Returns the caller of the request. `None`: the request has no valid token.
 pub(crate) fn principal(options: &Options, request: &Parts) -> Option<Arc<Principal>> {
     match &options.callers {
-        Callers::None => None,
+        Callers::OwnUser => is_of_own_user(request).then(|| Arc::new(anonymous())),
         Callers::All => Some(Arc::new(anonymous())),
         Callers::With(tokens) => tokens.principal_of(bearer(request)?),
     }
 }
 
-/// Returns the principal of all callers if the router requires no token.
+/// Marks the requests of a connection that a process of the node's own user has opened to a loopback listener.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnUser;
+
+fn is_of_own_user(request: &Parts) -> bool {
+    let mut headers = request.headers.keys();
+    request.extensions.get::<OwnUser>().is_some()
+        && !headers.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()))
+}
+
+/// Returns the refusal of a request that has no principal.
+pub(crate) fn unknown_caller(options: &Options) -> Failure {
+    if options.callers.need_tokens() {
+        return no_token();
+    }
+    let message = "without tokens, the node admits only the programs of its own user, on Linux and not through a proxy";
+    Failure::new(StatusCode::UNAUTHORIZED, "no_token", message).hint(
+        "start the node with --http-tokens FILE, and send the header `Authorization: Bearer TOKEN`",
+    )
+}
+
+/// Returns the principal of the admitted callers if the router requires no token.
 pub(crate) fn anonymous() -> Principal {
     Principal::new(PrincipalKind::Anonymous, "http", vec![Permit::UNLIMITED])
 }

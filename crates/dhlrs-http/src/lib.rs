@@ -10,7 +10,7 @@
 //!     .store(StoreOptions::owned("main"))
 //!     .start()
 //!     .await?;
-//! let router = dhlrs_http::router(&node, Options::new().trust_all_callers());
+//! let router = dhlrs_http::router(&node, Options::new());
 //! let listener = Listener::bind("127.0.0.1:0".parse()?).await?;
 //! println!("curl {}/v2/stores/main", listener.url());
 //! tokio::select! {

@@ -60,9 +60,9 @@ pub(crate) struct Api {
 
 impl Api {
     pub(crate) fn new(node: NodeHandle, mut options: Options) -> Self {
-        if node.requires_auth() && matches!(options.callers, Callers::All) {
+        if node.requires_auth() && !options.callers.need_tokens() {
             tracing::warn!(
-                "the node requires authentication, so its JSON API and inspector refuse all requests unless you \
+                "the node has an access file or requires authentication, so its JSON API and inspector refuse all requests unless you \
                  pass --http-tokens or --http-jwt"
             );
             options.callers = Callers::With(Tokens::none());

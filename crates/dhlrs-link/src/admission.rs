@@ -7,10 +7,25 @@ use dhlrs_path::NodeName;
 
 use crate::Peer;
 
+/// The reason for refusing a key that has no rights.
+pub const NOT_LISTED: &str = "the key is not listed here";
+
+/// How a peer was met. Without an access file, this can admit a key that is not listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Approach {
+    /// A process of this user has connected to a listener that only this machine can reach.
+    OwnUser,
+    /// This process has dialled a process of its own user.
+    DialledOwnUser,
+    /// This process has dialled any other peer.
+    Dialled,
+    /// Only the peer's key is known.
+    Unknown,
+}
+
 /// The keys that may connect, and the names that are reserved for some of them.
 ///
-/// A listed key without names may use any name that is not reserved for other keys. On an open listener every key may
-/// connect, but reserved names stay reserved.
+/// A key without names may use any name that is not reserved for other keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Admission {
     keys: BTreeMap<PublicKey, BTreeSet<NodeName>>,
@@ -19,8 +34,10 @@ pub struct Admission {
     admits_any: bool,
     /// The keys of the access file.
     listed: BTreeSet<PublicKey>,
-    /// Removed keys. Even an open listener does not admit them automatically.
-    removed: BTreeSet<PublicKey>,
+    /// Whether only keys count, and no [`Approach`].
+    requires_key: bool,
+    /// A key that everybody can derive, so that it counts only from a process of this user.
+    derivable: Option<PublicKey>,
     /// Whether the access file is still to come, so that an unlisted key may be listed soon.
     pub(crate) is_provisional: bool,
 }
@@ -53,9 +70,14 @@ impl Admission {
         self.listed.insert(key);
     }
 
-    /// Marks a key as removed, so that open listeners no longer admit the key automatically.
-    pub fn note_removed(&mut self, key: PublicKey) {
-        self.removed.insert(key);
+    /// Admits only allowed keys, however their peers were met.
+    pub const fn require_key(&mut self) {
+        self.requires_key = true;
+    }
+
+    /// Admits this key only from processes of this user, because everybody can derive it.
+    pub const fn mark_derivable(&mut self, key: PublicKey) {
+        self.derivable = Some(key);
     }
 
     /// Tells unlisted keys to connect again later, instead of denying them.
@@ -72,8 +94,7 @@ impl Admission {
         self.listed.contains(key)
     }
 
-    /// Lets every key connect at every listener. Reserved names stay reserved. Unlike an open listener, this does not make
-    /// [`Links::takes_anybody`](crate::Links::takes_anybody) true.
+    /// Lets every key connect at every listener. Reserved names stay reserved.
     pub const fn allow_any(&mut self) {
         self.admits_any = true;
     }
@@ -90,28 +111,32 @@ impl Admission {
         self.admits_any || self.keys.contains_key(key)
     }
 
-    /// Returns the reason why `peer` may not connect. `None`: the peer may connect. `open` says whether the listener
-    /// admits unlisted keys.
+    /// Returns the reason why `peer` may not connect. `None`: the peer may connect.
     #[must_use]
-    pub fn denies(&self, peer: &Peer, open: bool) -> Option<&'static str> {
-        if self.reserves_for_others(peer) {
+    pub fn denies(&self, peer: &Peer, approach: Approach) -> Option<&'static str> {
+        if self
+            .names
+            .get(&peer.name)
+            .is_some_and(|keys| !keys.contains(&peer.key))
+        {
             return Some("the name is reserved for another key");
         }
-        if open && !self.removed.contains(&peer.key) || self.admits_any {
+        let is_own_user = matches!(approach, Approach::OwnUser | Approach::DialledOwnUser);
+        if self.derivable == Some(peer.key) && !is_own_user {
+            return Some(
+                "a cluster without a secret admits only processes of its own user, and only on Linux; give all \
+                 members the same $DHLRS_SECRET",
+            );
+        }
+        if self.admits_any || approach != Approach::Unknown && !self.requires_key {
             return None;
         }
         match self.keys.get(&peer.key) {
-            None => Some("the key is not listed here"),
+            None => Some(NOT_LISTED),
             Some(names) if !names.is_empty() && !names.contains(&peer.name) => {
                 Some("the key is listed for other names only")
             }
             Some(_) => None,
         }
-    }
-
-    pub(crate) fn reserves_for_others(&self, peer: &Peer) -> bool {
-        self.names
-            .get(&peer.name)
-            .is_some_and(|keys| !keys.contains(&peer.key))
     }
 }

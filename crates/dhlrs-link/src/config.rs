@@ -2,7 +2,7 @@
 
 use dhlrs_path::NodeName;
 
-use crate::{Admission, Requirements};
+use crate::{Admission, KeyTenure, Requirements};
 
 /// Maximum size of a frame in bytes.
 pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
@@ -65,6 +65,8 @@ pub const RETRANSMIT_MS_MAX: u64 = 10_000;
 pub struct Config {
     /// The name of this process.
     pub name: NodeName,
+    /// How long this process keeps its key.
+    pub tenure: KeyTenure,
     /// The keys that may connect, and the names that they may use.
     pub admission: Admission,
     /// The properties that every channel must have.
@@ -83,11 +85,12 @@ pub struct Config {
 }
 
 impl Config {
-    /// The default configuration for a process of this name. Only listed keys may connect, except on an open listener.
+    /// The default configuration for a process of this name. Only its own user may connect.
     #[must_use]
     pub fn new(name: NodeName) -> Self {
         Self {
             name,
+            tenure: KeyTenure::default(),
             admission: Admission::default(),
             requirements: Requirements::default(),
             handshake_ms_max: 5_000,

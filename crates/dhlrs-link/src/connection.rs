@@ -6,7 +6,9 @@ use bytes::Bytes;
 
 use crate::handshake::{Handshake, Role};
 use crate::outbox::Outbox;
-use crate::{Additions, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side};
+use crate::{
+    Additions, Approach, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side,
+};
 
 /// The minimum handshake timeout on a slow link, in ms.
 const SLOW_HANDSHAKE_MS: u64 = 120_000;
@@ -15,8 +17,8 @@ const SLOW_HANDSHAKE_MS: u64 = 120_000;
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) side: Side,
-    /// Whether the peer of an outgoing connection must pass the admission check for incoming peers.
-    pub(crate) needs_admission: bool,
+    /// Whether an outgoing connection goes to an address that no operator has configured.
+    pub(crate) is_unsolicited: bool,
     /// Whether only the keys added with [`Admission::list`](crate::Admission::list) are admitted.
     pub(crate) needs_listing: bool,
 
@@ -69,8 +71,7 @@ impl Connection {
     ) -> Self {
         Self {
             side,
-            needs_admission: false,
-
+            is_unsolicited: false,
             needs_listing: false,
             medium,
             additions,
@@ -87,6 +88,16 @@ impl Connection {
         match self.side {
             Side::Connected { .. } => Role::Connecting,
             Side::Accepted { .. } => Role::Accepting,
+        }
+    }
+
+    pub(crate) fn approach(&self) -> Approach {
+        match self.side {
+            Side::Accepted { open: true } => Approach::OwnUser,
+            Side::Accepted { open: false } => Approach::Unknown,
+            Side::Connected { .. } if self.is_unsolicited => Approach::Unknown,
+            Side::Connected { .. } if self.medium == Medium::Local => Approach::DialledOwnUser,
+            Side::Connected { .. } => Approach::Dialled,
         }
     }
 

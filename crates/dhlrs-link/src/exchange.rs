@@ -37,7 +37,9 @@ impl Links {
             Frame::Key { pattern, message } if !is_up => {
                 self.on_key(now, link, bytes, (pattern, &message), outputs);
             }
-            Frame::Auth(signature) if !is_up => self.on_auth(now, link, &signature, outputs),
+            Frame::Auth(signature, tenure) if !is_up => {
+                self.on_auth(now, link, &signature, tenure, outputs)
+            }
             Frame::Bye { kind, message } => {
                 let ending = Ending {
                     by: Party::Peer,
@@ -50,7 +52,7 @@ impl Links {
             _ if !is_up => {
                 self.violated(now, link, "received a frame before the greeting", outputs)
             }
-            Frame::Hello(_) | Frame::Key { .. } | Frame::Auth(_) => {
+            Frame::Hello(_) | Frame::Key { .. } | Frame::Auth(..) => {
                 self.greeted_again(now, link, outputs)
             }
             Frame::Data { seq, ack, message } => {

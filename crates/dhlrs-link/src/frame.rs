@@ -5,12 +5,13 @@ use dhlrs_codec::{DecodeError, bounded_string, decode, decode_head, encode};
 use dhlrs_identity::{PublicKey, Signature};
 use serde::{Deserialize, Serialize};
 
-use crate::{EndingKind, FRAME_BYTES_MAX};
+use crate::{EndingKind, FRAME_BYTES_MAX, KeyTenure};
 
 /// Maximum size in bytes of a message's header: kind, sequence number and acknowledgement.
 const DATA_HEAD_BYTES_MAX: usize = 32;
 
 const GREETING_BYTES_MAX: usize = 1024;
+const AUTH_BYTES_MAX: usize = 128;
 const BYE_BYTES_MAX: usize = 1024;
 const BYE_MESSAGE_BYTES_MAX: usize = 512;
 const NODE_NAME_BYTES_MAX: usize = 511;
@@ -36,7 +37,7 @@ pub(crate) const PATTERN_NN: u8 = 0;
 pub(crate) enum Frame {
     Hello(Box<Hello>),
     Key { pattern: u8, message: Bytes },
-    Auth(Signature),
+    Auth(Signature, KeyTenure),
     Data { seq: u64, ack: u64, message: Bytes },
     Ack { received: u64, credit: Credit },
     Ping,
@@ -114,7 +115,10 @@ impl Frame {
                 pattern: *rest.first().ok_or(FrameError::Empty)?,
                 message: bytes.slice(2..),
             },
-            AUTH => Self::Auth(decode(rest, size_of::<Signature>())?),
+            AUTH => {
+                let (signature, tenure) = decode(rest, AUTH_BYTES_MAX)?;
+                Self::Auth(signature, tenure)
+            }
             DATA => {
                 let ((seq, ack), used) = decode_head(rest, FRAME_BYTES_MAX)?;
                 Self::Data {
@@ -165,9 +169,10 @@ pub(crate) fn precedes_seal(frame: &[u8]) -> bool {
     matches!(frame.first(), Some(&(HELLO | KEY)))
 }
 
-pub(crate) fn auth(signature: &Signature) -> Bytes {
+pub(crate) fn auth(signature: &Signature, tenure: KeyTenure) -> Bytes {
     let mut frame = vec![AUTH];
-    frame.extend_from_slice(signature.as_bytes());
+    // Cannot fail: both fields have a bounded size.
+    frame.extend(encode(&(signature, tenure), AUTH_BYTES_MAX).unwrap_or_default());
     frame.into()
 }
 

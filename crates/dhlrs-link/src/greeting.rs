@@ -16,8 +16,8 @@ use crate::handshake::{Greeting, Handshake, Role, Sealing, Theirs};
 
 use crate::session::Session;
 use crate::{
-    CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, LinkId, LinkOutput, Links, Medium, Peer, Side,
-    offer, version,
+    CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, KeyTenure, LinkId, LinkOutput, Links, Medium,
+    NOT_LISTED, Peer, Side, offer, version,
 };
 
 /// The reason why a greeting is refused.
@@ -156,27 +156,21 @@ impl Links {
         let Some(connection) = self.connections.get(&link) else {
             return Err(Refusal::new(EndingKind::Lost, "the connection was lost"));
         };
-        match &connection.side {
-            Side::Connected { key: Some(key), .. } if *key != peer.key => {
-                return Err(Refusal::new(
-                    EndingKind::WrongKey,
-                    format!("key {} answered, expected {key}", peer.key),
-                ));
-            }
-            Side::Connected { .. } if self.config.admission.reserves_for_others(&peer) => {
-                return Err(denied(&peer, "the name is reserved for another key"));
-            }
-            // The members of a cluster share their key.
-            Side::Connected { .. } if !connection.needs_admission || peer.key == self.us.key => {}
-            side => {
-                let is_open = *side == Side::Accepted { open: true };
-                if let Some(reason) = self.config.admission.denies(&peer, is_open) {
-                    return Err(self.not_admitted(&peer, reason));
-                }
-            }
+        if let Side::Connected { keys, .. } = &connection.side
+            && let Some(expected) = keys.first().filter(|_| !keys.contains(&peer.key))
+        {
+            let key = peer.key;
+            let message = format!(
+                "key {key} answered, expected {expected}. If that node's `ready` line shows the new key, accept it with \
+                 ?key={key} in the URL"
+            );
+            return Err(Refusal::new(EndingKind::WrongKey, message));
+        }
+        if let Some(reason) = self.config.admission.denies(&peer, connection.approach()) {
+            return Err(self.not_admitted(&peer, reason));
         }
         if connection.needs_listing && !self.config.admission.lists(&peer.key) {
-            return Err(self.not_admitted(&peer, "the key is not listed here"));
+            return Err(self.not_admitted(&peer, NOT_LISTED));
         }
         if self.name_is_taken(&peer) {
             return Err(denied(&peer, "another key is connected under the name"));
@@ -224,7 +218,8 @@ impl Links {
         });
         handshake.agreed = resume;
         let claim = handshake.claim(Role::Accepting);
-        let proof = claim.map(|claim| frame::auth(&claim.sign(Role::Accepting, &*self.signer)));
+        let signature = claim.map(|claim| claim.sign(Role::Accepting, &*self.signer));
+        let proof = signature.map(|signature| frame::auth(&signature, self.config.tenure));
         connection.answer([frame].into_iter().chain(proof).collect(), outputs);
     }
 
@@ -233,6 +228,7 @@ impl Links {
         now: Time,
         link: LinkId,
         signature: &Signature,
+        tenure: KeyTenure,
         outputs: &mut Vec<LinkOutput>,
     ) {
         let Some(connection) = self.connections.get(&link) else {
@@ -263,7 +259,7 @@ impl Links {
                 outputs,
             );
         }
-        if let Err(refusal) = self.establish(now, link, outputs) {
+        if let Err(refusal) = self.establish(now, link, tenure, outputs) {
             self.refuse(now, link, refusal.of(&peer), outputs);
         }
     }
@@ -273,6 +269,7 @@ impl Links {
         &mut self,
         now: Time,
         link: LinkId,
+        tenure: KeyTenure,
         outputs: &mut Vec<LinkOutput>,
     ) -> Result<(), Refusal> {
         let gone = || Refusal::new(EndingKind::Lost, "the connection was lost");
@@ -293,7 +290,7 @@ impl Links {
         let session = self
             .sessions
             .entry(peer.clone())
-            .or_insert_with(|| Session::new(transcript.session_id(), hello.incarnation));
+            .or_insert_with(|| Session::new(transcript.session_id(), hello.incarnation, tenure));
         self.names.insert(peer.name.clone(), peer.clone());
         let received = resume.map_or(0, |resume| resume.received);
         let connected_by_us = role == Role::Connecting;
@@ -313,7 +310,7 @@ impl Links {
         connection.phase = Phase::Up(peer.clone());
         connection.repeat = None;
         if connected_by_us {
-            let proof = frame::auth(&claim.sign(role, &*self.signer));
+            let proof = frame::auth(&claim.sign(role, &*self.signer), self.config.tenure);
             connection.outbox.put(proof.clone(), outputs);
             if additions.retransmission {
                 connection.repeat = Some(Repeat::new(vec![proof], now.monotonic_ms));

@@ -12,15 +12,15 @@ use crate::{ChannelProperties, Ending, LinkId, Medium, Peer};
 pub enum Side {
     /// This process opened the connection.
     Connected {
-        /// The key that the peer must have. `None`: any key.
-        key: Option<PublicKey>,
+        /// The keys of which the peer must have one. Empty: any key.
+        keys: Vec<PublicKey>,
         /// The peer that answered at this address last time, whose session may be resumed. `None`: there is no session
         /// to resume.
         last: Option<Arc<Peer>>,
     },
     /// The peer opened the connection.
     Accepted {
-        /// Whether the listener admits every key, listed or not.
+        /// Whether the peer is a process of this user, at a listener that only this machine can reach.
         open: bool,
     },
 }
@@ -30,7 +30,7 @@ impl Side {
     #[must_use]
     pub const fn connected() -> Self {
         Self::Connected {
-            key: None,
+            keys: Vec::new(),
             last: None,
         }
     }

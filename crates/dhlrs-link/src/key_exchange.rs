@@ -9,7 +9,7 @@ use crate::frame::{self, PATTERN_NN};
 use crate::handshake::{Claim, Role, Sealing};
 use crate::noise::{self, Initiator};
 use crate::seal::Broken;
-use crate::{EndingKind, LinkId, LinkOutput, Links};
+use crate::{EndingKind, KeyTenure, LinkId, LinkOutput, Links};
 
 const SECRET_CONTEXT: &str = "dhlrs link noise ephemeral secret";
 
@@ -55,9 +55,15 @@ impl Links {
                 let why = format!("the key-exchange pattern {pattern} is not supported here");
                 return self.end_as(now, link, None, EndingKind::Denied, &why, outputs);
             }
-            Sealing::AwaitsFirst => {
-                respond(connection, secret, frame, message, &*self.signer, outputs)
-            }
+            Sealing::AwaitsFirst => respond(
+                connection,
+                secret,
+                frame,
+                message,
+                &*self.signer,
+                self.config.tenure,
+                outputs,
+            ),
             Sealing::AwaitsSecond(_) => finish(connection, frame, message),
         };
         if let Err(error) = outcome {
@@ -149,6 +155,7 @@ fn respond(
     frame: Bytes,
     first: &[u8],
     signer: &dyn Signer,
+    tenure: KeyTenure,
     outputs: &mut Vec<LinkOutput>,
 ) -> Result<(), snow::Error> {
     let Phase::Handshake(handshake) = &mut connection.phase else {
@@ -161,7 +168,10 @@ fn respond(
     let proof = Claim::Seal(seal.handshake_hash()).sign(Role::Accepting, signer);
     handshake.sealing = Sealing::agreed(&seal, frame);
     connection.outbox.seal_with(seal);
-    connection.answer(vec![frame::key(&second), frame::auth(&proof)], outputs);
+    connection.answer(
+        vec![frame::key(&second), frame::auth(&proof, tenure)],
+        outputs,
+    );
     Ok(())
 }
 

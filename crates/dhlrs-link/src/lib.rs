@@ -95,10 +95,11 @@ mod peer;
 mod requirements;
 mod seal;
 mod session;
+mod tenure;
 mod traffic;
 mod version;
 
-pub use admission::Admission;
+pub use admission::{Admission, Approach, NOT_LISTED};
 pub use channel_properties::ChannelProperties;
 pub use close_reason::{Ending, EndingKind, Party};
 pub use config::{
@@ -112,6 +113,7 @@ pub use links::Links;
 pub use medium::Medium;
 pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
+pub use tenure::KeyTenure;
 pub use version::VERSION;
 
 pub use config::{

@@ -13,9 +13,9 @@ use crate::handshake::Handshake;
 use crate::session::Session;
 use crate::version;
 use crate::{
-    ChannelProperties, Config, Counters, Ending, EndingKind, HANDSHAKES_MAX, LinkId, LinkInput,
-    LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SESSIONS_BYTES_MAX, SendError,
-    SendErrorKind, Side,
+    Approach, ChannelProperties, Config, Counters, Ending, EndingKind, HANDSHAKES_MAX, KeyTenure,
+    LinkId, LinkInput, LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SESSIONS_BYTES_MAX,
+    SendError, SendErrorKind, Side,
 };
 
 /// All links of one process: connections, and the sessions that survive them.
@@ -131,11 +131,11 @@ impl Links {
         }
     }
 
-    /// Applies the admission check for incoming peers to the peer of this outgoing connection. Call this before the
-    /// first frame.
+    /// Treats the peer of this outgoing connection as [`Approach::Unknown`], because no operator has configured its
+    /// address. Call this before the first frame.
     pub fn require_admission(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
-            connection.needs_admission = true;
+            connection.is_unsolicited = true;
         }
     }
 
@@ -290,11 +290,17 @@ impl Links {
         self.sessions.get(peer).and_then(Session::link)
     }
 
-    /// Whether the connection came in through a listener that admits every key, listed or not.
+    /// How the peer of a connection was met. [`Approach::Unknown`] if the connection has ended.
     #[must_use]
-    pub fn takes_anybody(&self, link: LinkId) -> bool {
+    pub fn approach(&self, link: LinkId) -> Approach {
         let connection = self.connections.get(&link);
-        connection.is_some_and(|connection| connection.side == Side::Accepted { open: true })
+        connection.map_or(Approach::Unknown, Connection::approach)
+    }
+
+    /// How long a peer keeps its key. `None`: there is no session with the peer.
+    #[must_use]
+    pub fn tenure_of(&self, peer: &Peer) -> Option<KeyTenure> {
+        Some(self.sessions.get(peer)?.peer_tenure)
     }
 
     /// The peers with a link session, in order. Some may have no connection at the moment.
@@ -592,7 +598,7 @@ mod tests {
         };
         let peers = 1 + SESSIONS_BYTES_MAX / SESSION_BYTES_MAX * 2;
         for number in 0..peers {
-            let mut session = Session::new([0; 16], [0; 16]);
+            let mut session = Session::new([0; 16], [0; 16], KeyTenure::Lasting);
             session.detach(number as u64);
             links.sessions.insert(peer(number), session);
         }

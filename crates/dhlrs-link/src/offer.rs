@@ -1,4 +1,4 @@
-//! The start of a greeting's nonce, which says whether the channel stays within one machine.
+//! The start of a greeting's nonce, which says whether the channel stays with one user of one machine.
 
 use crate::Medium;
 

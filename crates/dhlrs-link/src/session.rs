@@ -9,8 +9,9 @@ use crate::frame::{self, Credit, Resume};
 use crate::outbox::Outbox;
 use crate::{
     ACK_DELAY_MS_MAX, Additions, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Counters,
-    IN_FLIGHT_FRAMES_LOSSY_MAX, LinkId, LinkOutput, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
-    SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind, Traffic,
+    IN_FLIGHT_FRAMES_LOSSY_MAX, KeyTenure, LinkId, LinkOutput, RETRANSMIT_MS_MAX,
+    RETRANSMIT_MS_MIN, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind,
+    Traffic,
 };
 
 /// The minimum size in bytes at which a message can take more than a second on a slow link.
@@ -21,6 +22,7 @@ const LONG_MESSAGE_BYTES_MIN: usize = 1024;
 pub(crate) struct Session {
     id: [u8; 16],
     peer_incarnation: [u8; 16],
+    pub(crate) peer_tenure: KeyTenure,
     attached: Option<Attached>,
     detached_ms: u64,
 
@@ -80,10 +82,11 @@ impl core::fmt::Display for Violation {
 }
 
 impl Session {
-    pub(crate) fn new(id: [u8; 16], peer_incarnation: [u8; 16]) -> Self {
+    pub(crate) fn new(id: [u8; 16], peer_incarnation: [u8; 16], peer_tenure: KeyTenure) -> Self {
         Self {
             id,
             peer_incarnation,
+            peer_tenure,
             attached: None,
             detached_ms: 0,
             queue: VecDeque::new(),

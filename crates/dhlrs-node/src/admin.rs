@@ -10,7 +10,6 @@ mod first_copy;
 pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod kept_options;
-pub(crate) mod known_keys;
 pub(crate) mod lines_by_key;
 mod listed_keys;
 mod members;

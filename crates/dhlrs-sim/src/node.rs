@@ -140,13 +140,16 @@ impl Node {
         entropy.update(&seed.to_le_bytes());
         entropy.update(self.name.as_str().as_bytes());
         entropy.update(&self.life.to_le_bytes());
-        let engine = Engine::new(dhlrs_engine::Config {
-            link: dhlrs_link::Config::new(self.name.clone()),
+        let mut link = dhlrs_link::Config::new(self.name.clone());
+        link.admission.allow_any();
+        let mut engine = Engine::new(dhlrs_engine::Config {
+            link,
             signer: Arc::new(KeyedHashSigner::new(REALM, self.key)),
             verifier: Arc::new(KeyedHashVerifier::new(REALM)),
             announced: self.announced,
             entropy: *entropy.finalize().as_bytes(),
         });
+        engine.set_relaying(dhlrs_engine::Relaying::Always);
         self.engine = Some(engine);
         self.disks.clear();
         self.wake_ms = None;

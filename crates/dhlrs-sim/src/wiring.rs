@@ -194,7 +194,10 @@ impl Cluster {
         );
         let link = LinkId::new(link);
         let sides = [
-            Side::Connected { key: None, last },
+            Side::Connected {
+                keys: Vec::new(),
+                last,
+            },
             Side::Accepted { open: true },
         ];
         for (node, side) in ends.into_iter().zip(sides) {

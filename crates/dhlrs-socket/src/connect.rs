@@ -1,6 +1,6 @@
 //! One attempt to connect.
 
-use dhlrs_transport::{Channel, Medium, TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_transport::{Channel, TransportError, TransportErrorKind, TransportUrl};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
@@ -35,14 +35,6 @@ where
         let detail = format!("{url}: no answer within {ms} ms");
         Err(TransportError::new(Unavailable, detail))
     })
-}
-
-/// Returns [`Medium::Local`] if the peer has a loopback address, else [`Medium::Network`].
-pub fn medium(stream: &TcpStream) -> Medium {
-    match stream.peer_addr() {
-        Ok(peer) if peer.ip().to_canonical().is_loopback() => Medium::Local,
-        _ => Medium::Network,
-    }
 }
 
 async fn reach(url: &TransportUrl, port: u16) -> Result<TcpStream, TransportError> {

@@ -49,7 +49,6 @@ const COPIED_BYTES_MAX: usize = 4 << 10;
 pub(crate) struct WebSocketChannel<S> {
     peer: Box<str>,
     medium: Medium,
-    pub(crate) is_proxied: bool,
     capability: ChannelProperties,
     // Turns true when this side closes, so that a waiting receiver stops waiting and releases the inbox. Dropped before
     // the outbox, because the writer uses this flag to determine whether the channel was closed or dropped.
@@ -126,7 +125,6 @@ where
         Self {
             peer: peer.into(),
             medium,
-            is_proxied: false,
             capability,
             closing,
             outbox,
@@ -241,10 +239,6 @@ where
 
     fn medium(&self) -> Medium {
         self.medium
-    }
-
-    fn is_proxied(&self) -> bool {
-        self.is_proxied
     }
 
     fn peer(&self) -> &str {

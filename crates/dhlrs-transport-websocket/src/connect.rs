@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use dhlrs_socket::Ends;
 use dhlrs_transport::{Advance, Channel, Medium, TransportError, TransportErrorKind, TransportUrl};
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -20,11 +21,11 @@ pub(crate) async fn connect(
     limits: Limits,
 ) -> Result<Box<dyn Channel>, TransportError> {
     let handshake = async |tcp| {
-        let medium = dhlrs_socket::medium(&tcp);
+        let ends = Ends::of(&tcp);
         let advance = Arc::default();
         let tcp = Observed::new(tcp, &advance);
         if !target.tls {
-            return upgrade(url, tcp, advance, medium, false, limits).await;
+            return upgrade(url, tcp, advance, ends, false, limits).await;
         }
         let name = ServerName::try_from(url.host().to_owned()).map_err(|err| {
             let detail = format!(
@@ -36,7 +37,7 @@ pub(crate) async fn connect(
         let connector = tls.connector().await?;
         let stream = connector.connect(name, tcp).await;
         let stream = stream.map_err(|err| tls_connect_failed(url, err))?;
-        upgrade(url, stream, advance, medium, true, limits).await
+        upgrade(url, stream, advance, ends, true, limits).await
     };
     dhlrs_socket::connect(url, target.port, limits.port, handshake).await
 }
@@ -45,7 +46,7 @@ async fn upgrade<S>(
     url: &TransportUrl,
     stream: S,
     advance: Arc<Advance>,
-    medium: Medium,
+    ends: Option<Ends>,
     encrypted: bool,
     limits: Limits,
 ) -> Result<Box<dyn Channel>, TransportError>
@@ -62,6 +63,7 @@ where
         tokio_tungstenite::client_async_with_config(request, stream, Some(limits.config()))
             .await
             .map_err(|err| upgrade_failed(url, encrypted, err))?;
+    let medium = ends.map_or(Medium::Network, Ends::medium);
     let peer = url.authority().to_string();
     Ok(Box::new(WebSocketChannel::new(
         socket, advance, peer, medium, encrypted, limits, None,

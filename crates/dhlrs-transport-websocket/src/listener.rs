@@ -31,9 +31,6 @@ const TLS_RECORD: u8 = 0x16;
 // The response text for people who try the port with a browser or `curl`.
 const WHO_LISTENS: &str = "A dhlrs node listens here. Query it with `dhlrs status --via URL`; programs connect with a WebSocket\n";
 
-/// The headers that proxies add, beside `X-Forwarded-*`.
-const PROXY_HEADERS: [&str; 3] = ["forwarded", "via", "x-real-ip"];
-
 type Attempt = Result<Box<dyn Channel>, TransportError>;
 
 pub(crate) async fn listen(
@@ -113,7 +110,8 @@ impl Door {
         }
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, config).await;
         let encrypted = self.tls.is_some();
-        let mut channel = WebSocketChannel::new(
+        let medium = if is_proxied { Medium::Network } else { medium };
+        Ok(Box::new(WebSocketChannel::new(
             socket,
             advance,
             peer.to_string(),
@@ -121,9 +119,7 @@ impl Door {
             encrypted,
             self.limits,
             place,
-        );
-        channel.is_proxied = is_proxied;
-        Ok(Box::new(channel))
+        )))
     }
 }
 
@@ -157,16 +153,15 @@ struct Judge<'a> {
 impl Callback for Judge<'_> {
     fn on_request(self, request: &Request, response: Response) -> Result<Response, ErrorResponse> {
         // Browsers always send `Origin`, and let any page connect anywhere. That includes local listeners, which trust
-        // all local clients.
+        // the programs of their user.
         if request.headers().contains_key(header::ORIGIN) {
             return Err(refusal(StatusCode::FORBIDDEN));
         }
         if self.is_full {
             return Err(refusal(StatusCode::SERVICE_UNAVAILABLE));
         }
-        *self.is_proxied = request.headers().keys().any(|name| {
-            name.as_str().starts_with("x-forwarded-") || PROXY_HEADERS.contains(&name.as_str())
-        });
+        let mut headers = request.headers().keys();
+        *self.is_proxied = headers.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()));
         Ok(response)
     }
 }

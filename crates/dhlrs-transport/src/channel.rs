@@ -17,15 +17,10 @@ pub trait Channel: Send + Sync {
     /// Returns the guarantees of this channel. They never change after the channel is opened.
     fn capability(&self) -> &ChannelProperties;
 
-    /// Returns the medium that this channel uses. A link is encrypted unless both of its ends report [`Medium::Local`].
+    /// Returns the medium that this channel uses. Report [`Medium::Local`] only if the peer is a process of this user: a node
+    /// trusts such a peer, and the link is not encrypted if both ends report it.
     fn medium(&self) -> Medium {
         Medium::Network
-    }
-
-    /// Returns whether the peer is known to have connected through a proxy. If so, the peer's address does not identify
-    /// its machine.
-    fn is_proxied(&self) -> bool {
-        false
     }
 
     /// Returns the peer's transport address, for logs. The address is not an authenticated identity.

@@ -72,7 +72,7 @@ impl Driver {
         let (link, side) = (
             LinkId::new(link.into()),
             Side::Connected {
-                key: Some(self.base),
+                keys: vec![self.base],
                 last: None,
             },
         );

@@ -50,14 +50,17 @@ impl Settings {
     }
 
     pub(crate) fn engine(&self, entropy: [u8; 32]) -> Result<Engine> {
+        let mut link = dhlrs_link::Config::new(self.name.parse().map_err(Failure::corrupt)?);
+        // The server may read the replicas, which are its own stores.
+        link.admission.allow(self.base()?, None);
         let mut engine = Engine::new(Config {
-            link: dhlrs_link::Config::new(self.name.parse().map_err(Failure::corrupt)?),
+            link,
             signer: Arc::new(signer(self.seed)),
             verifier: Arc::new(Ed25519Verifier),
             announced: !self.stores.is_empty(),
             entropy,
         });
-        engine.set_relay(false);
+        engine.set_relaying(dhlrs_engine::Relaying::Never);
         engine.refuse_writes_of_neighbours();
         self.stores
             .iter()

@@ -267,7 +267,7 @@ kinds! {
     /// Another cluster member grants a key different rights than this member does.
     RightsDiffer, "rights_differ", "compare `dhlrs access list` at both members, and run `dhlrs access push` at the member whose list is correct";
     /// The key of the peer at a `--connect` URL has changed.
-    KeyChanged, "key_changed", "add ?key=KEY with the right key to the URL, and restart this node";
+    KeyChanged, "key_changed", "if the new key is right, put it into the URL as ?key=KEY, and restart this node";
     /// A neighbour with read-only access to a replicated store has changes that this node refuses.
     EventsRefused, "events_refused", "give the peer's key write access with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
     /// A neighbour has a replica of a replicated store, but lacks access to the whole store.

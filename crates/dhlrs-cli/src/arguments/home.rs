@@ -73,7 +73,7 @@ pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
 }
 
 /// Returns the home directory, or `None` if it is unknown.
-pub(crate) fn directory() -> Option<PathBuf> {
+fn directory() -> Option<PathBuf> {
     env::home_dir().filter(|home| !home.as_os_str().is_empty())
 }
 

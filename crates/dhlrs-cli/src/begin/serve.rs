@@ -23,7 +23,7 @@ use crate::begin::serve::http::Server;
 use crate::begin::serve::reloading::Reloading;
 use crate::begin::serve::store_options::{stores, with_limits};
 use crate::begin::serve::topics::with_brokers;
-use crate::client::{identity_file, is_on_loopback, node_name};
+use crate::client::{identity_file, node_name};
 use crate::command::{DEFAULT_URL, ServeArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::maintenance::version;
@@ -140,7 +140,7 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let urls = node.listen_urls();
     let http_url = http.url();
     let serving = http.serve((&node).into());
-    say_who_may_connect(&args, &(&node).into(), &urls);
+    say_who_may_connect(&args, &(&node).into());
     for url in urls.into_iter().chain(http_url) {
         out.line(&ready_line(node.name(), &node.key(), &url, json))?;
     }
@@ -169,30 +169,19 @@ fn ready_line(name: &NodeName, key: &PublicKey, url: &str, json: bool) -> String
     format!(r#"{{"ready":{{"node":{name},"key":"{key}","url":{url}}}}}"#)
 }
 
-fn say_who_may_connect(args: &ServeArgs, node: &dhlrs::NodeHandle, urls: &[String]) {
+fn say_who_may_connect(args: &ServeArgs, node: &dhlrs::NodeHandle) {
     if args.allow.contains(&Allowed::Any) {
         note(
             "--allow any lets everybody who reaches a listener read and write the stores of this node",
         );
-    } else if args.access.is_some() || args.require_auth {
-        for principal in node.trusted() {
-            match principal.kind() {
-                PrincipalKind::Own => {}
-                PrincipalKind::Loopback => note(&format!(
-                    "{} treats every program on this machine as an admin, except those whose key is in the access file \
-                     or was removed from it. If this listener is behind a proxy or tunnel, add --require-auth",
-                    principal.name()
-                )),
-                _ => note(&format!(
-                    "trusted without a line in the access file: {}",
-                    trusted_text(&principal)
-                )),
-            }
+    }
+    for principal in node.trusted() {
+        if principal.kind() != PrincipalKind::Own {
+            note(&format!(
+                "trusted without a line in the access file: {}",
+                trusted_text(&principal)
+            ));
         }
-    } else if let Some(url) = open_listener(urls, !args.allow.is_empty()) {
-        note(&format!(
-            "{url} accepts every program on this machine, and no other machine; --allow applies to the other listeners"
-        ));
     }
 }
 
@@ -244,15 +233,6 @@ fn is_of_others(dir: &Path) -> bool {
         && names
             .iter()
             .any(|own| !EXPECTED.iter().any(|name| own == name))
-}
-
-// If `--allow` is set, returns the first loopback listener, which `--allow` does not restrict.
-fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
-    let is_local = |url: &&String| url.parse().is_ok_and(|url| is_on_loopback(&url));
-    urls.iter()
-        .filter(|_| allows)
-        .find(is_local)
-        .map(String::as_str)
 }
 
 /// Returns the node's name, after redeeming the invitation of `--join` if there is one.
@@ -315,7 +295,7 @@ fn builder(
                     .hint("--keep-history needs --data DIR"),
             );
         }
-        None => builder.identity(Identity::ephemeral()?),
+        None => builder,
     };
     let default = [DEFAULT_URL.to_owned()];
     let listen = if args.listen.is_empty() {
@@ -366,11 +346,12 @@ fn extended(
     }
     if let Some(file) = &args.access {
         builder = builder.access_file(file);
-        if args.require_auth && !file.exists() {
-            builder = first_admin(args)?
-                .into_iter()
-                .fold(builder, NodeBuilder::first_admin);
-        }
+    }
+    if let Some(key) = user_key(args)? {
+        builder = builder.first_admin(key);
+    }
+    if args.relay {
+        builder = builder.relay(true);
     }
     builder = builder
         .require_auth(args.require_auth)
@@ -378,10 +359,12 @@ fn extended(
     with_transports(builder.store_defaults(with_limits(args)), args, files)
 }
 
-/// Returns the user's key. `None`: the user has none, and the home directory cannot take one, as in a container.
-fn first_admin(args: &ServeArgs) -> Result<Option<PublicKey>, Failure> {
-    let failure = match identity_file::of_user(None, false) {
+/// Returns the user's key, which is created if necessary. `None`: the user has no usable key, as in a container.
+fn user_key(args: &ServeArgs) -> Result<Option<PublicKey>, Failure> {
+    let creates_file = args.access.as_ref().is_some_and(|file| !file.exists());
+    let failure = match identity_file::of_user(None, !creates_file) {
         Ok(user) => return Ok(Some(Identity::from_seed(user.to_bytes()).key())),
+        Err(_) if !creates_file => return Ok(None),
         Err(failure) if identity_file::is_expected() => return Err(failure),
         Err(failure) => failure,
     };

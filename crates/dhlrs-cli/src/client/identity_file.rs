@@ -9,7 +9,6 @@ use dhlrs::Identity;
 use dhlrs_identity::SecretKey;
 use dhlrs_storage::{OsVfs, Readers, SecretFile};
 
-use crate::arguments::home;
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::note;
 
@@ -54,28 +53,14 @@ pub(crate) fn is_expected() -> bool {
         || default_path().is_ok_and(|path| path.exists())
 }
 
-/// Returns `$XDG_CONFIG_HOME/dhlrs/identity`. Falls back to `~/.config/dhlrs/identity` if the variable is unset, or if only the
-/// fallback file exists.
-///
-/// # Errors
-///
-/// Fails if neither `$XDG_CONFIG_HOME` nor `$HOME` is set.
-pub fn default_path() -> Result<PathBuf, Failure> {
-    const FILE: &str = "dhlrs/identity";
-    // The XDG specification says to ignore relative paths.
-    let named = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
-    let named = named.filter(|dir| dir.is_absolute());
-    let named = named.map(|dir| dir.join(FILE));
-    let home = home::directory().map(|home| home.join(".config").join(FILE));
-    match (named, home) {
-        (Some(named), Some(home)) if !named.exists() && home.exists() => Ok(home),
-        (Some(path), _) | (None, Some(path)) => Ok(path),
-        (None, None) => Err(Failure::new(
+fn default_path() -> Result<PathBuf, Failure> {
+    Identity::user_path().ok_or_else(|| {
+        Failure::new(
             FailureKind::Identity,
             "the home directory is not known, so this user's key file has no default location",
         )
-        .hint("specify a file with --identity or $DHLRS_IDENTITY")),
-    }
+        .hint("specify a file with --identity or $DHLRS_IDENTITY")
+    })
 }
 
 /// Loads the key from `path`, or generates and saves one if the file does not exist.

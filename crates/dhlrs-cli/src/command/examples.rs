@@ -252,7 +252,7 @@ Examples:
   dhlrs feeds 'base/main/field' --json";
 
 pub(super) const GRANT: &str = "\
-Connect directly to the node that was started with --root-key, either from the same machine or with
+Connect directly to the node that was started with --root-key, either as its admin or with
 a key listed in its --admin option. A new grant for a key replaces the previous grant. A grant for
 PATH does not cover bag nodes that were created elsewhere and then moved below PATH.
 
@@ -504,9 +504,9 @@ Examples:
   dhlrs invite van --write field --expires 7d --url wss://base.example.org:7412";
 
 pub(super) const ACCESS: &str = "\
-The command edits the node's access file (`serve --access`). Connect directly to that node, either
-through a loopback listener or with a key that has the `admin` right. In a cluster, the edit is
-also applied to the access files of the other members.
+The command edits the node's access file (`serve --access`). Connect directly to that node, with
+a key that has the `admin` right. In a cluster, the edit is also
+applied to the access files of the other members.
 
 Examples:
   dhlrs access list
@@ -519,7 +519,7 @@ Examples:
 
 pub(super) const FORWARD: &str = "\
 A repair removes nothing from the target, unless the forward uses `exact,`. Connect directly to the
-source node, either through a loopback listener or with a key that has the `admin` right.
+source node, as its own user or with a key that has the `admin` right.
 
 Examples:
   dhlrs forward repair '//orders'
@@ -527,7 +527,7 @@ Examples:
 
 pub(super) const STORE: &str = "\
 If the node runs with --data, it reopens the store after a restart. Connect directly to the node,
-either through a loopback listener or with a key that has the `admin` right.
+as its own user or with a key that has the `admin` right.
 
 Examples:
   dhlrs store add notes

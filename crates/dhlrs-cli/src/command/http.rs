@@ -11,7 +11,7 @@ use crate::error::{Failure, FailureKind};
 pub struct HttpArgs {
     /// Serves the HTTP API, metrics and the web inspector at this address, e.g. 127.0.0.1:7480
     ///
-    /// By default, a loopback address is open to every program on this machine. Any other address requires
+    /// By default, a loopback address admits only your own programs, on Linux. Any other address requires
     /// authentication (--http-tokens or --http-jwt). It also requires either TLS (--tls-cert and --tls-key) or
     /// --http-plain.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_http_address)]

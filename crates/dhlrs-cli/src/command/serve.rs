@@ -107,7 +107,7 @@ pub struct ServeArgs {
     pub root_key: Option<PathBuf>,
     /// Allows this key to run the commands `grant`, `revoke` and `evict` from another machine (repeatable)
     ///
-    /// The key can also run `control adopt`. By default, clients of a loopback listener do not need --admin.
+    /// The key can also run `control adopt`. An admin of the node does not need --admin.
     #[arg(long, value_name = "KEY", requires = "root_key")]
     pub admin: Vec<PublicKey>,
     /// Compacts history without waiting for nodes that have been offline for this long, e.g. 12h, 30d
@@ -138,23 +138,25 @@ pub struct ServeArgs {
     /// Retains old logs, checkpoints and attachments for this long, e.g. 12h, 30d; used by `restore`, `log` and `--at`
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub keep_history: Option<Duration>,
-    /// Allows this key to connect (repeatable); if a node name is given, only this key may use the name
+    /// Lets this key connect, read and write (repeatable); if a node name is given, only this key may use the name
     ///
-    /// `--allow any` lets every key connect, read and write.
+    /// `--allow any` admits every key, and every HTTP caller if there are no tokens.
     #[arg(long, value_name = "KEY[=MACHINE/PROCESS]")]
     pub allow: Vec<Allowed>,
     /// Reads the rights of each key from this access file, and reloads the file when it changes
     ///
-    /// Each line is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. The file is created if it does not exist. Peers that
-    /// this node connects to must also be listed, in the file or with --allow.
+    /// Each line is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. A missing file is created with your key as
+    /// the first admin, or copied from the leader of a cluster. This option implies --require-auth.
     #[arg(long, value_name = "FILE")]
     pub access: Option<PathBuf>,
-    /// Requires a known key or a token from every caller, even on loopback
+    /// Requires a known key or a token from every caller, even from your own programs and the peers of --connect
     ///
-    /// If the --access file does not exist yet, it is created with your key as the first admin. In a cluster, this option
-    /// requires $DHLRS_SECRET, and a member without the file copies it from the leader.
+    /// Use it if you run a tunnel or a proxy to this node. In a cluster, this option requires $DHLRS_SECRET.
     #[arg(long)]
     pub require_auth: bool,
+    /// Relays requests between the peers of --connect, so that each reaches the others with this node's rights
+    #[arg(long)]
+    pub relay: bool,
     /// Limits the number of links to nodes and clients; a single key can use up to 90 % of the limit
     ///
     /// The default is 30 % of the open-file limit, but at least 1,280 and at most 6,000.

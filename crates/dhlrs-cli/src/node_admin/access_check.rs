@@ -158,6 +158,9 @@ impl<'a> CheckTarget<'a> {
                 "also allows grant and revoke in each store where the key may write everything"
                     .to_owned()
             }
+            PrincipalKind::Dialled => {
+                "may only sync replicated stores, unless it is the node's own user".to_owned()
+            }
             _ if lines.is_empty() => "has no line".to_owned(),
             _ if self.is_here => format!("has only {lines}"),
             _ => format!(

@@ -10,9 +10,9 @@ pub(crate) fn caller_text(principal: &Principal) -> String {
         PrincipalKind::Allowed => format!("--allow {name}"),
         PrincipalKind::Admin => format!("--admin {name}"),
         PrincipalKind::Own => "the key of this node or its cluster".to_owned(),
-        PrincipalKind::Loopback => format!("every unlisted key at {name}"),
+        PrincipalKind::Loopback => format!("the node's own user at {name}"),
         PrincipalKind::Dialled => format!("the key that answers at {name}"),
-        PrincipalKind::Anonymous => "every caller over HTTP".to_owned(),
+        PrincipalKind::Anonymous => "an HTTP caller without a token".to_owned(),
     }
 }
 

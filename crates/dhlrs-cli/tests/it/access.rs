@@ -2,6 +2,7 @@
 
 mod attributions;
 mod callers;
+mod defaults;
 mod grants;
 mod invitations;
 mod life;
@@ -11,6 +12,7 @@ mod proxy;
 mod reloading;
 mod returns;
 mod table;
+mod tunnel;
 
 use std::fs;
 
@@ -19,7 +21,6 @@ use dhlrs_process_testkit::until;
 
 use crate::cluster::member::Site;
 use crate::desk::says;
-use crate::status::problems;
 use crate::world::{Done, Running, Server, World};
 
 fn words(line: &str) -> Vec<&str> {
@@ -246,28 +247,6 @@ fn a_pinned_key_gives_a_dialled_peer_no_right() {
             .contains("the key is not listed here")
     });
     assert_eq!(hub.dhlrs(&world, &["ls"]).ok().lines().count(), 1);
-}
-
-#[test]
-fn another_key_at_a_url_is_a_problem_until_the_url_names_it() {
-    let (world, [port]) = (World::new(), dhlrs_broker_testkit::free_ports().unwrap());
-    let url = format!("ws://127.0.0.1:{port}");
-    let hub = || world.serve(&["--name", "hub/main", "--listen", &url]);
-    let pump = |url: &str| world.serve(&["--data", "pump", "--connect", url]);
-    let knows = |hub: &Server| {
-        fs::read_to_string(world.path("pump/known-keys")).is_ok_and(|text| text.contains(&hub.key))
-    };
-    let first = (hub(), pump(&url));
-    until("the key is saved", || knows(&first.0));
-    drop(first);
-    let (hub, warned) = (hub(), pump(&url));
-    until("the status has it", || {
-        problems(&world, &warned) == ["key_changed"]
-    });
-    assert!(warned.terminate().err.contains("another key answers"));
-    let pinned = pump(&format!("{url}?key={}", hub.key));
-    until("the new key is saved", || knows(&hub));
-    assert!(problems(&world, &pinned).is_empty());
 }
 
 #[test]

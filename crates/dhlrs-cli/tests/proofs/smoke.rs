@@ -45,12 +45,14 @@ fn replicas_end_equal(has_root: bool) {
         ("replicated".to_owned(), &[][..])
     };
     let store = format!("{STORE}={kind}");
-    let mut first = Node::new(&program, "first", &[key, &["--store", &store]].concat());
+    // An emulated node cannot read the owner of a socket.
+    let options = ["--store", &store, "--allow", "any"];
+    let mut first = Node::new(&program, "first", &[key, &options].concat());
     first.set_many("a", ALONE_WRITES);
     first.terminate();
     first.start();
 
-    let arguments = ["--store", &store, "--connect", first.url()];
+    let arguments = [&options[..], &["--connect", first.url()]].concat();
     let mut middle = Node::new(&program, "middle", &arguments);
     meet_with(ALONE_WRITES, &[&first, &middle]);
 

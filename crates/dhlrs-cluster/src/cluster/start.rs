@@ -149,9 +149,10 @@ impl Prepared {
         if let Some(bytes) = self.config.memory_bytes_max {
             builder = builder.memory_max(bytes);
         }
-        if self.settings.secret.is_some() {
-            builder = builder.allow(self.identity.key(), None);
-        }
+        builder = match self.settings.secret {
+            Some(_) => builder.allow(self.identity.key(), None),
+            None => builder.derivable_key(),
+        };
         if let Some(key) = self.other_key {
             builder = builder.other_member_key(key);
             self.config.reporter.warn(&format!(

@@ -50,8 +50,8 @@ pub(crate) fn other_key(
     Ok((secret.trim() != other.trim()).then(|| identity.key()))
 }
 
-/// The identity of a cluster without a secret. Any process can derive this identity from the name, so it only keeps
-/// clusters on one machine apart.
+/// The identity of a cluster without a secret. Any process can derive this identity from the name, so it counts only
+/// between the processes of one user.
 pub(crate) fn identity_of_name(name: &str) -> Identity {
     Identity::from_seed(blake3::derive_key("dhlrs cluster name 1", name.as_bytes()))
 }

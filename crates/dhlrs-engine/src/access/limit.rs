@@ -126,22 +126,14 @@ impl Limit {
         store: Option<&StoreName>,
     ) -> Result<(), Refusal> {
         let has_store = store.is_some_and(|store| self.has_store(Right::Read, store));
-        let is_for_any_copy = match request {
-            // A download asks every node whether it has the blob, so a missing right is reported as a missing blob.
-            Request::Blob(blob) if matches!(**blob, BlobRequest::Find(_)) && !has_store => {
-                return Err(Refusal::new(
-                    RefusalKind::NoBlob,
-                    format!("{} has no right to this store", peer.name),
-                ));
-            }
-            Request::Blob(_) => request.facts().effect == RequestEffect::Reads,
-            Request::Control(control) => matches!(**control, ControlRequest::Show { .. }),
-            Request::Feeds { .. }
-            | Request::MarkCheckpoint { .. }
-            | Request::SignedAttributions(_) => true,
-            _ => false,
-        };
-        if self.has_name(&peer.name) || is_for_any_copy && has_store {
+        // A download asks every node whether it has the blob, so a missing right is reported as a missing blob.
+        if !has_store
+            && matches!(request, Request::Blob(blob) if matches!(**blob, BlobRequest::Find(_)))
+        {
+            let message = format!("{} has no right to this store", peer.name);
+            return Err(Refusal::new(RefusalKind::NoBlob, message));
+        }
+        if self.has_name(&peer.name) || has_store && is_for_any_replica(request) {
             return Ok(());
         }
         let Peer { key, name } = peer;
@@ -167,5 +159,17 @@ impl Limit {
             &format!("{process}@{}", &hash[..SOURCE_HASH_DIGITS]),
         )
         .ok()
+    }
+}
+
+/// Whether replicas send this request to each other in order to sync.
+pub(crate) fn is_for_any_replica(request: &Request) -> bool {
+    match request {
+        Request::Blob(_) => request.facts().effect == RequestEffect::Reads,
+        Request::Control(control) => matches!(**control, ControlRequest::Show { .. }),
+        Request::Feeds { .. } | Request::MarkCheckpoint { .. } | Request::SignedAttributions(_) => {
+            true
+        }
+        _ => false,
     }
 }

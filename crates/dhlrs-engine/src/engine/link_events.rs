@@ -95,14 +95,7 @@ impl Step<'_> {
         let is_node = routes
             .iter()
             .any(|route| route.hops == 0 && route.node == peer.name);
-        if !self.router.peers.check_announcement(
-            self.router.now,
-            peer,
-            &mut routes,
-            self.router.out,
-        ) {
-            return;
-        }
+        self.router.peers.check_announcement(peer, &mut routes);
         if self.router.peers.learn_routes(&peer.name, &routes) {
             self.routes_changed();
         }

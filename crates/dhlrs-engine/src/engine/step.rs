@@ -285,16 +285,7 @@ impl Step<'_> {
         let Router {
             now, peers, out, ..
         } = &mut self.router;
-        let opened = match input {
-            LinkInput::Opened { link, .. } => Some(link),
-            _ => None,
-        };
         peers.with_links(out, |links, outputs| links.handle(*now, input, outputs));
-        if let Some(link) = opened
-            && peers.has_access_list()
-        {
-            peers.require_admission(link);
-        }
     }
 
     fn strong_input(&mut self, store: &StoreName, input: StrongInput) {

@@ -63,23 +63,24 @@ impl Peers {
         name: &NodeName,
         out: &mut Vec<Output>,
     ) -> usize {
-        let Some(neighbour) = self.connected.get_mut(name) else {
+        let Some(neighbour) = self.connected.get(name) else {
             return 0;
         };
+        let limit = neighbour.trust.limit();
+        let reaches_nodes = limit.is_none_or(|limit| limit.reaches_nodes());
         let this_node = self.is_announced.then_some(&self.node);
-        let mut routes = match self.relays
-            && neighbour
-                .trust
-                .limit()
-                .is_none_or(|limit| limit.reaches_nodes())
-        {
-            true => self.routes.announcement(this_node, name),
-            false => Vec::from_iter(this_node.cloned().map(|node| Route { node, hops: 0 })),
+        let is_relayed = |via: &NodeName| self.relays_between(name, via);
+        let mut routes = if reaches_nodes {
+            self.routes.announcement(this_node, name, is_relayed)
+        } else {
+            Vec::from_iter(this_node.cloned().map(|node| Route { node, hops: 0 }))
         };
         routes.truncate(ROUTES_MAX - usize::from(self.alias.is_some()));
         routes.extend(self.alias.clone().map(|node| Route { node, hops: 1 }));
         let count = routes.len();
-        if neighbour.announced.as_ref() != Some(&routes) {
+        if let Some(neighbour) = self.connected.get_mut(name)
+            && neighbour.announced.as_ref() != Some(&routes)
+        {
             neighbour.announced = Some(routes.clone());
             let peer = neighbour.peer.clone();
             // If the queue is full, `flush` resends the announcement.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{Admission, EndingKind, Peer};
+use dhlrs_link::{Admission, Approach, EndingKind, Peer};
 use dhlrs_path::StoreName;
 use dhlrs_wire::Route;
 use dhlrs_wire::access::{Holder, Permit, Principal, PrincipalKind, Right};
@@ -13,17 +13,17 @@ use crate::access::{AccessList, Trust};
 use crate::peers::Peers;
 use crate::port::Output;
 
-pub(super) const NOT_LISTED: &str = "the key is not listed here";
-
 #[derive(Debug)]
 pub(super) struct Gate {
     /// The key of this process, which the members of its cluster share.
     key: PublicKey,
     /// The key of the cluster's other secret. `None`: the secret is not being rotated.
     other_key: Option<PublicKey>,
+    /// The key of the user who runs this process. `None`: it is not known.
+    user_key: Option<PublicKey>,
     /// The keys that the configuration admits.
     allowed: Admission,
-    /// The access list. `None`: the process has no access file, and trusts every neighbour.
+    /// The access list. `None`: the process has no access file, and trusts its own user.
     list: Option<AccessList>,
 }
 
@@ -32,28 +32,30 @@ impl Gate {
         Self {
             key,
             other_key: None,
+            user_key: None,
             allowed,
             list: None,
         }
     }
 
-    /// Returns a key's rights, or `None` if it has no rights. `is_here` is true if the key has connected to a loopback
-    /// listener.
-    pub(super) fn trust(&self, key: &PublicKey, is_here: bool) -> Option<Trust> {
+    /// Returns a key's rights, or `None` if it has no rights.
+    pub(super) fn trust(&self, key: &PublicKey, approach: Approach) -> Option<Trust> {
         if let Some(listed) = self.listed(key) {
             return Some(listed.clone());
         }
-        let is_removed = self.list.as_ref().is_some_and(|list| list.has_removed(key));
+        let is_user = approach == Approach::OwnUser || self.user_key == Some(*key);
         let (kind, permit) = if self.is_own(key) {
             (PrincipalKind::Own, Permit::ADMIN)
-        } else if is_here && !is_removed {
+        } else if is_user && self.list.is_none() {
             (PrincipalKind::Loopback, Permit::ADMIN)
         } else if self.allowed.admits_key(key) {
             (PrincipalKind::Allowed, Permit::UNLIMITED)
-        } else if self.list.is_none() {
+        } else if self.list.is_some() {
+            return None;
+        } else if approach == Approach::DialledOwnUser {
             (PrincipalKind::Dialled, Permit::UNLIMITED)
         } else {
-            return None;
+            return Some(Trust::syncing(key));
         };
         Some(Trust::unlisted(kind, key, Some(permit)))
     }
@@ -80,13 +82,14 @@ impl Peers {
         self.gate.other_key = Some(key);
     }
 
+    pub(crate) fn set_user_key(&mut self, key: PublicKey) {
+        self.gate.user_key = Some(key);
+        self.links.admission_mut().allow(key, None);
+    }
+
     /// Whether a process with this key counts as a member of this process's cluster.
     pub(crate) fn is_member_key(&self, key: &PublicKey) -> bool {
         self.gate.is_own(key)
-    }
-
-    pub(crate) const fn has_access_list(&self) -> bool {
-        self.gate.list.is_some()
     }
 
     pub(crate) fn admits_key(&self, key: &PublicKey) -> bool {
@@ -106,7 +109,7 @@ impl Peers {
             Some(neighbour) => neighbour.trust.clone(),
             None => self
                 .gate
-                .trust(&peer.key, false)
+                .trust(&peer.key, Approach::Unknown)
                 .unwrap_or_else(|| Trust::none(&peer.key)),
         }
     }
@@ -116,10 +119,12 @@ impl Peers {
             Holder::Key(key, _) => vec![*key],
             Holder::Name(name) => self.gate.admission().keys_named(name).copied().collect(),
         };
-        let ways = keys.into_iter().flat_map(|key| [(key, false), (key, true)]);
+        let ways = keys
+            .into_iter()
+            .flat_map(|key| [(key, Approach::Dialled), (key, Approach::OwnUser)]);
         let mut found =
-            Vec::from_iter(ways.filter_map(|(key, is_here)| {
-                Some((key, self.gate.trust(&key, is_here)?.principal))
+            Vec::from_iter(ways.filter_map(|(key, approach)| {
+                Some((key, self.gate.trust(&key, approach)?.principal))
             }));
         found.dedup();
         found
@@ -140,13 +145,17 @@ impl Peers {
             .map(|neighbour| &neighbour.peer)
     }
 
-    pub(crate) fn set_access(&mut self, now: Time, list: AccessList, out: &mut Vec<Output>) {
+    pub(crate) fn set_access(&mut self, now: Time, mut list: AccessList, out: &mut Vec<Output>) {
+        if let Some(user) = self.gate.user_key {
+            list.ensure_admin(user);
+        }
         let before = self.gate.list.replace(list).unwrap_or_default();
         let admission = self.gate.admission();
         for peer in Vec::from_iter(self.links.peers().cloned()) {
             let listed = self.gate.listed(&peer.key).map(Trust::rights);
             let has_changed = before.get(&peer.key).map(Trust::rights) != listed;
-            let ending = match admission.denies(&peer, true) {
+            // Every peer with a session has passed the check of its approach.
+            let ending = match admission.denies(&peer, Approach::OwnUser) {
                 _ if has_changed && listed.is_none() => {
                     (EndingKind::Denied, "the rights of the key were withdrawn")
                 }
@@ -159,29 +168,11 @@ impl Peers {
         *self.links.admission_mut() = admission;
     }
 
-    /// Drops the routes that a neighbour may not announce. Returns `false` if its link has ended.
-    ///
-    /// With an access file, an unlisted key on loopback is admitted only as a client. Otherwise a node on the same
-    /// machine would gain all rights when its line is removed from the file.
-    pub(crate) fn check_announcement(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        routes: &mut Vec<Route>,
-        out: &mut Vec<Output>,
-    ) -> bool {
-        if routes.iter().any(|route| route.hops == 0) && self.gate.trust(&peer.key, false).is_none()
-        {
-            out.push(Output::Warning(format!(
-                "refused a connection from {peer}: {NOT_LISTED}"
-            )));
-            self.dismiss(now, peer, (EndingKind::Denied, NOT_LISTED), out);
-            return false;
-        }
+    /// Drops the routes that a neighbour may not announce.
+    pub(crate) fn check_announcement(&self, peer: &Peer, routes: &mut Vec<Route>) {
         if let Some(limit) = self.trust(peer).limit() {
             routes.retain(|route| limit.has_name(&route.node));
         }
-        true
     }
 
     pub(super) fn dismiss(

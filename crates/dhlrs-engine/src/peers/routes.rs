@@ -124,11 +124,12 @@ impl Routes {
     }
 
     /// Returns the announcement for `neighbour`: our own name unless this process is a client, and all names that are
-    /// not reached through `neighbour`.
+    /// reached through another neighbour for which `is_relayed` holds.
     pub(crate) fn announcement(
         &self,
         this_node: Option<&NodeName>,
         neighbour: &NodeName,
+        is_relayed: impl Fn(&NodeName) -> bool,
     ) -> Vec<Route> {
         let this_node = this_node.map(|node| Route {
             node: node.clone(),
@@ -138,7 +139,7 @@ impl Routes {
             .best
             .iter()
             .filter(|(name, next_hop)| next_hop.via != *neighbour && *name != neighbour)
-            .filter(|(_, next_hop)| next_hop.hops < HOPS_MAX)
+            .filter(|(_, next_hop)| next_hop.hops < HOPS_MAX && is_relayed(&next_hop.via))
             .map(|(name, next_hop)| Route {
                 node: name.clone(),
                 hops: next_hop.hops,
@@ -220,14 +221,14 @@ mod tests {
             &[route("b/b", 0), route("d/d", 2)],
         );
         assert_eq!(
-            routes.announcement(Some(&this_node), &name("b/b")),
+            routes.announcement(Some(&this_node), &name("b/b"), |_| true),
             [route("a/a", 0)]
         );
         assert_eq!(
-            routes.announcement(Some(&this_node), &name("c/c")),
+            routes.announcement(Some(&this_node), &name("c/c"), |_| true),
             [route("a/a", 0), route("b/b", 1), route("d/d", 3)]
         );
-        assert_eq!(routes.announcement(None, &name("b/b")), []);
+        assert_eq!(routes.announcement(None, &name("b/b"), |_| true), []);
     }
 
     #[test]
@@ -237,7 +238,7 @@ mod tests {
         assert!(routes.next_hop(&name("z/z")).is_none());
         routes.announced(&name("a/a"), &name("b/b"), &[route("z/z", HOPS_MAX - 1)]);
         assert!(routes.next_hop(&name("z/z")).is_some());
-        assert_eq!(routes.announcement(None, &name("c/c")), []);
+        assert_eq!(routes.announcement(None, &name("c/c"), |_| true), []);
     }
 
     #[test]

@@ -1,13 +1,15 @@
 //! Access checks on neighbours' requests, applied before this process executes or relays a request.
 
 use dhlrs_link::Peer;
+use dhlrs_store::Authority;
 use dhlrs_wire::access::{Right, writable_paths};
-use dhlrs_wire::{HOPS_MAX, Refusal, RefusalKind, Request, RequestEffect};
+use dhlrs_wire::{HOPS_MAX, ReadTree, Refusal, RefusalKind, Request, RequestEffect, View};
 
+use crate::access::is_for_any_replica;
 use crate::requests::origin::Origin;
 use crate::requests::{NewRequest, Router};
 
-const AS_ADMIN: &str = "act as an admin: that needs a direct link, and a line `KEY admin` or, without --require-auth, a listener on loopback";
+const AS_ADMIN: &str = "act as an admin: that needs a direct link, and a line `KEY admin` or, without an access file, the node's own user";
 
 impl Router<'_> {
     /// Checks a neighbour's right to make a request. For a limited key, also replaces the claimed source, and any write
@@ -24,6 +26,12 @@ impl Router<'_> {
                 format!("at {}, the key {} may not {what}", self.node(), peer.key),
             )
         };
+        if self.peers.trust(peer).only_syncs() && !self.serves_sync(request) {
+            return Err(denied(&format!(
+                "do more than sync replicated stores, because that node has only dialled it: start that node with --allow {}",
+                peer.key
+            )));
+        }
         if let Request::Admin(admin) = &request.body {
             let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
             return match ends_here && (request.is_of_admin || is_own_enrolment) {
@@ -67,6 +75,28 @@ impl Router<'_> {
                 .ok_or_else(|| denied("use this name"))?;
         }
         self.check_passage(peer, request)
+    }
+
+    /// Whether a request asks for no more than another replica of one of this process's stores gets.
+    fn serves_sync(&self, request: &NewRequest) -> bool {
+        let store = request
+            .store
+            .as_ref()
+            .and_then(|name| self.stores.get(name));
+        if store.is_none_or(|store| store.authority() != Authority::Replicated) {
+            return false;
+        }
+        // The store of that name at another node may be a different one, so its content is not relayed.
+        let ends_here = self.answers_to(&request.target);
+        match &request.body {
+            Request::Read(read) => match read.tree {
+                ReadTree::Present => ends_here && read.view == View::Stored,
+                ReadTree::Reduced(_) => ends_here,
+                ReadTree::Past(_) => false,
+            },
+            body @ (Request::Blob(_) | Request::Feeds { .. }) => is_for_any_replica(body),
+            body => ends_here && is_for_any_replica(body),
+        }
     }
 
     /// Whether the request is an attachment upload from a granted replica. A replica whose events are accepted also

@@ -42,6 +42,15 @@ impl Router<'_> {
                 .peers
                 .next_hop(target)
                 .ok_or_else(|| self.no_route(target))?;
+            if let Origin::Link { peer: from, .. } = &request.origin
+                && !self.peers.relays_between(&from.name, &peer.name)
+            {
+                let message = format!(
+                    "no route to {target}: {} relays between two nodes that it has dialled only with --relay",
+                    self.node()
+                );
+                return Err(Refusal::new(RefusalKind::NoRoute, message));
+            }
             if let Some(limit) = self.peers.trust(peer).limit() {
                 limit.check_delivery(peer, &request.body, request.store.as_ref())?;
             }

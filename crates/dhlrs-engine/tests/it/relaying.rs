@@ -466,7 +466,7 @@ fn a_bulk_that_fails_as_a_whole_is_sent_again_write_by_write() {
 fn a_process_without_relay_refuses_a_request_for_its_other_neighbour() {
     let mut line = Line::new(&[PLAYED, ENGINE, PLAYED]);
     if let Process::Engine(engine) = &mut line.processes[1] {
-        engine.set_relay(false);
+        engine.set_relaying(dhlrs_engine::Relaying::Never);
     }
     line.send(0, known(7, 2, Request::OpenSession));
     let Message::Reply { id: 7, result } = line.next_known(0) else {

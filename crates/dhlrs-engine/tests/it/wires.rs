@@ -100,7 +100,14 @@ impl Wires {
     /// Links a process with its last peer again, and resumes their session.
     pub(crate) fn resume(&mut self, one: usize, other: usize) {
         let last = self.processes[one].last_peer.clone();
-        self.link_as(one, Side::Connected { key: None, last }, other);
+        self.link_as(
+            one,
+            Side::Connected {
+                keys: Vec::new(),
+                last,
+            },
+            other,
+        );
     }
 
     fn link_as(&mut self, one: usize, connected: Side, other: usize) {

@@ -7,7 +7,8 @@ use crate::access::jwt::Jwt;
 use crate::access::tokens::Tokens;
 
 /// The options of [`router`](crate::router). Without [`tokens`](Self::tokens), [`jwt`](Self::jwt) or
-/// [`trust_all_callers`](Self::trust_all_callers), every request is refused.
+/// [`trust_all_callers`](Self::trust_all_callers), the router admits only the programs of the node's own user. Only a
+/// [`Listener`](crate::Listener) on loopback recognises them, and only on Linux.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Options {
@@ -23,13 +24,19 @@ pub struct Options {
 #[derive(Debug, Default)]
 pub(crate) enum Callers {
     #[default]
-    None,
+    OwnUser,
     All,
     With(Tokens),
 }
 
+impl Callers {
+    pub(crate) const fn need_tokens(&self) -> bool {
+        matches!(self, Self::With(_))
+    }
+}
+
 impl Options {
-    /// Options that refuse every request.
+    /// Options that admit only the node's own user.
     pub fn new() -> Self {
         Self::default()
     }
@@ -49,11 +56,11 @@ impl Options {
         }
     }
 
-    /// Lets every caller read and write all stores except rule stores, unless tokens are configured. Use this option
-    /// for a listener on loopback, or behind the program's own login. It has no effect at a node that [requires
-    /// authentication](dhlrs_node::NodeBuilder::require_auth).
+    /// Lets every caller read and write all stores except rule stores, unless tokens are configured. That includes the
+    /// other users of the machine, so use this option only behind the program's own login. It has no effect at a node that
+    /// has an access file, or [requires authentication](dhlrs_node::NodeBuilder::require_auth).
     pub fn trust_all_callers(mut self) -> Self {
-        if matches!(self.callers, Callers::None) {
+        if matches!(self.callers, Callers::OwnUser) {
             self.callers = Callers::All;
         }
         self

@@ -7,6 +7,7 @@ use std::{fmt, io};
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use dhlrs_transport::Medium;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -19,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tracing::{debug, warn};
 
+use crate::access::OwnUser;
 use crate::server::routes::fallback;
 
 /// The default of [`Listener::connections_max`].
@@ -105,7 +107,10 @@ impl Listener {
             };
             match accepted {
                 Ok((socket, _)) => {
-                    connections.spawn(connection(socket, self.tls.clone(), router.clone()));
+                    let is_local = self.address.ip().to_canonical().is_loopback();
+                    let is_own = is_local && dhlrs_socket::medium(&socket) == Medium::Local;
+                    let user = is_own.then_some(OwnUser);
+                    connections.spawn(connection(socket, user, self.tls.clone(), router.clone()));
                 }
                 Err(error) => {
                     self.warn(format_args!("cannot accept a connection: {error}"));
@@ -132,15 +137,20 @@ impl fmt::Debug for Listener {
     }
 }
 
-async fn connection(socket: TcpStream, tls: Option<TlsAcceptor>, router: Router) {
+async fn connection(
+    socket: TcpStream,
+    user: Option<OwnUser>,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+) {
     let served = async {
         limit_stalls(&socket)?;
         let peer = socket.peer_addr()?;
         match tls {
-            None => requests(socket, peer, router).await,
+            None => requests(socket, peer, user, router).await,
             Some(tls) => {
                 let handshake = timeout(Duration::from_millis(HEAD_MS_MAX), tls.accept(socket));
-                requests(handshake.await??, peer, router).await
+                requests(handshake.await??, peer, user, router).await
             }
         }
     };
@@ -160,11 +170,15 @@ fn limit_stalls(socket: &TcpStream) -> io::Result<()> {
 async fn requests(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: SocketAddr,
+    user: Option<OwnUser>,
     router: Router,
 ) -> io::Result<()> {
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request| {
         request.extensions_mut().insert(ConnectInfo(peer));
+        if let Some(user) = user {
+            request.extensions_mut().insert(user);
+        }
         router.call(request)
     });
     http1::Builder::new()

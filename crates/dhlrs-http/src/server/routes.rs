@@ -91,8 +91,8 @@ const ROUTES: &[(&str, Route)] = &[
 /// Returns the routes of the API and of the inspector, for a [`Listener`](crate::Listener) or for a program's own
 /// server.
 ///
-/// A router does not know which address it is served on. It therefore refuses every request unless the options specify
-/// tokens or trust all callers.
+/// In a program's own server, a router cannot recognise the node's own user. It then refuses every caller, unless the
+/// options specify tokens or trust all callers.
 pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
     let mut router = Router::new();
     for &(path, route) in ROUTES {
@@ -121,7 +121,7 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let principal = match (access::principal(&api.options, &request), &api.users) {
         (Some(principal), _) => Ok(principal),
         (None, Some(users)) => Box::pin(users.admit(&mut request)).await,
-        (None, None) => Err(access::no_token()),
+        (None, None) => Err(access::unknown_caller(&api.options)),
     };
     let revocable =
         |body| access::until_withdrawn(&api.options, &request, principal.as_ref().ok(), body);

@@ -10,7 +10,7 @@ use crate::state::Api;
 
 impl PrincipalSource for Api {
     fn anonymous(&self) -> Option<Principal> {
-        matches!(self.options.callers, Callers::All).then(anonymous)
+        (!self.options.callers.need_tokens()).then(anonymous)
     }
 
     fn named<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<Principal>, String>> {
@@ -20,7 +20,7 @@ impl PrincipalSource for Api {
             }
             match &self.options.callers {
                 Callers::With(tokens) => Ok(tokens.named(name)),
-                Callers::None | Callers::All => Ok(Vec::new()),
+                Callers::OwnUser | Callers::All => Ok(Vec::new()),
             }
         })
     }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::access::identity;
 use crate::access::jwt::user::User;
-use crate::access::options::{Callers, Options};
+use crate::access::options::Options;
 use crate::mutex::lock;
 use crate::response::failure::Failure;
 
@@ -45,7 +45,7 @@ pub(crate) fn reserve(
 ) -> Result<StreamSlot, Failure> {
     let token = blake3::hash(identity(request));
     let all_max = options.streams_max.unwrap_or(STREAMS_MAX);
-    let is_divided = options.streams_max.is_some() && matches!(options.callers, Callers::With(_));
+    let is_divided = options.streams_max.is_some() && options.callers.need_tokens();
     let token_max = all_max - all_max / 10;
     let user = User::of(request);
     let user_max = USER_STREAMS_MAX.min(all_max.div_ceil(10));

@@ -54,8 +54,8 @@ fn both_sides_learn_the_identity_of_the_peer() {
         )
     };
     let mut world = World::new(links(1), links(2));
-    let key = Some(signer(2).public_key());
-    let link = world.connect_as(0, &stream(), Side::Connected { key, last: None }, open());
+    let keys = vec![key(9), signer(2).public_key()];
+    let link = world.connect_as(0, &stream(), Side::Connected { keys, last: None }, open());
     world.run_for(10);
     for at in 0..2 {
         let LinkOutput::Up {
@@ -78,7 +78,7 @@ fn both_sides_learn_the_identity_of_the_peer() {
 fn another_key_than_asked_for_is_refused() {
     let mut world = pair();
     let wanted = Side::Connected {
-        key: Some(key(9)),
+        keys: vec![key(9)],
         last: None,
     };
     world.connect_as(0, &stream(), wanted, open());

@@ -60,7 +60,15 @@ fn reconnect(world: &mut World, channel: &ChannelProperties) {
     if world.ends.iter().any(|end| end.open.is_empty()) {
         world.cut();
         let last = world.ends[0].links.peers().next().cloned();
-        world.connect_as(0, channel, Side::Connected { key: None, last }, open());
+        world.connect_as(
+            0,
+            channel,
+            Side::Connected {
+                keys: Vec::new(),
+                last,
+            },
+            open(),
+        );
     }
 }
 

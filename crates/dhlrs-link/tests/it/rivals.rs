@@ -81,7 +81,10 @@ fn two_that_resume_their_session_at_once_keep_the_same_connection() {
                 world.cut();
                 for from in [first, 1 - first] {
                     let last = Some(world.peer(from));
-                    let side = Side::Connected { key: None, last };
+                    let side = Side::Connected {
+                        keys: Vec::new(),
+                        last,
+                    };
                     world.connect_as(from, &stream(), side, open());
                     world.run_for(head_start_ms);
                 }

@@ -286,6 +286,9 @@ fn any_key_is_admitted_but_reserved_names_stay_reserved() {
         let link = world.connect_as(0, &stream(), Side::connected(), closed);
         world.run_for(10);
         assert_eq!(world.ups(1).len(), usize::from(is_admitted));
-        assert!(!world.ends[1].links.takes_anybody(link));
+        assert_eq!(
+            world.ends[1].links.approach(link),
+            dhlrs_link::Approach::Unknown
+        );
     }
 }

@@ -148,7 +148,15 @@ impl World {
 
     pub(crate) fn connect(&mut self) -> LinkId {
         let last = self.ends[0].links.peers().next().cloned();
-        self.connect_as(0, &stream(), Side::Connected { key: None, last }, open())
+        self.connect_as(
+            0,
+            &stream(),
+            Side::Connected {
+                keys: Vec::new(),
+                last,
+            },
+            open(),
+        )
     }
 
     pub(crate) fn input(&mut self, at: usize, input: LinkInput) {

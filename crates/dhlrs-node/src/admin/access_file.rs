@@ -118,14 +118,7 @@ impl AccessFile {
 
     pub(crate) fn list(&self) -> AccessList {
         let text = self.text_in_force();
-        let mut rights = text.rights();
-        self.listed.add_to(&mut rights.removals);
-        let removed = rights
-            .removed()
-            .filter(|key| !self.source.unlimited.contains(key));
-        AccessList::new(text.lines_at(wall_time()))
-            .with_removed(removed)
-            .provisional(self.is_awaited)
+        AccessList::new(text.lines_at(wall_time())).provisional(self.is_awaited)
     }
 
     /// The rights in the file, with a note for each key that was deleted by hand.

@@ -8,14 +8,14 @@ use dhlrs_wire::{Refusal, RefusalKind, Status};
 
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
-use crate::mailbox::principals::{LoopbackTrust, PrincipalSource};
+use crate::mailbox::principals::PrincipalSource;
 
 impl NodeHandle {
     /// See [`NodeBuilder::require_auth`](crate::NodeBuilder::require_auth).
     #[doc(hidden)]
     #[must_use]
     pub fn requires_auth(&self) -> bool {
-        self.shared.principals.loopback == LoopbackTrust::None
+        self.shared.principals.requires_auth
     }
 
     #[doc(hidden)]
@@ -28,10 +28,10 @@ impl NodeHandle {
     #[doc(hidden)]
     #[must_use]
     pub fn trusted(&self) -> Vec<Principal> {
-        match self.shared.principals.loopback {
-            LoopbackTrust::All => Vec::new(),
-            LoopbackTrust::Direct | LoopbackTrust::None => self.shared.principals.unlisted(),
+        if !self.requires_auth() {
+            return Vec::new();
         }
+        self.shared.principals.unlisted()
     }
 
     /// Adds [`trusted`](Self::trusted) to the report of a neighbour, if this node is an admin at that neighbour.
@@ -106,7 +106,7 @@ impl NodeHandle {
     fn why_absent(&self, name: &str) -> Option<&'static str> {
         Some(match name {
             "loopback" | "dialled" if self.requires_auth() => {
-                "runs with --require-auth, so an address gives no rights"
+                "runs with --access or --require-auth, so an address gives no rights"
             }
             "loopback" => "has no loopback-only listener",
             "dialled" => "trusts no URL of --connect",

@@ -1,8 +1,9 @@
 //! The identity key of a node, and its file.
 
+use std::env;
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ const MAKING_ATTEMPTS_MAX: u32 = 500;
 #[derive(Clone, Debug)]
 pub struct Identity {
     secret: SecretKey,
+    /// Whether the key is lost when the process exits.
+    pub(crate) is_ephemeral: bool,
 }
 
 impl Identity {
@@ -31,6 +34,7 @@ impl Identity {
     pub fn from_seed(seed: [u8; 32]) -> Self {
         Self {
             secret: SecretKey::from_bytes(seed),
+            is_ephemeral: false,
         }
     }
 
@@ -40,7 +44,36 @@ impl Identity {
     ///
     /// [`Entropy`](NodeErrorKind::Entropy).
     pub fn ephemeral() -> Result<Self, NodeError> {
-        Ok(Self::from_seed(random_bytes()?))
+        Ok(Self {
+            is_ephemeral: true,
+            ..Self::from_seed(random_bytes()?)
+        })
+    }
+
+    /// Returns the user's key file: `$DHLRS_IDENTITY`, else `$XDG_CONFIG_HOME/dhlrs/identity`. Falls back to
+    /// `~/.config/dhlrs/identity` if both variables are unset, or if only that file exists. `None`: the user has no home.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn user_path() -> Option<PathBuf> {
+        const FILE: &str = "dhlrs/identity";
+        if let Some(named) = env::var_os("DHLRS_IDENTITY").filter(|path| !path.is_empty()) {
+            return Some(named.into());
+        }
+        // The XDG specification says to ignore relative paths.
+        let named = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
+        let named = named
+            .filter(|dir| dir.is_absolute())
+            .map(|dir| dir.join(FILE));
+        let home = env::home_dir().filter(|home| !home.as_os_str().is_empty());
+        match (named, home.map(|home| home.join(".config").join(FILE))) {
+            (Some(named), Some(home)) if !named.exists() && home.exists() => Some(home),
+            (named, home) => named.or(home),
+        }
+    }
+
+    /// Reads the user's key file. `None`: it is missing or unusable.
+    pub(crate) fn of_user() -> Option<Self> {
+        load(&Self::user_path()?, false).ok()?
     }
 
     /// Reads an identity file. If it is missing, creates it and the directories above it. Processes that create it

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use dhlrs_engine::Input;
 use dhlrs_engine::{CallId, Engine, ToTopic};
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{Ending, LinkId, Peer, Side};
+use dhlrs_link::{Ending, KeyTenure, LinkId, Peer, Side};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::StorageError;
 use dhlrs_transport::{Channel, TransportError};
@@ -147,7 +147,18 @@ pub(crate) struct Dial {
     /// Whether the peer must pass admission like an incoming one, because no operator configured
     /// its URL.
     pub(crate) needs_admission: bool,
+    /// Gets the key that has answered, once it is proven. `None`: it was sent.
+    pub(crate) answered: Option<oneshot::Sender<(PublicKey, KeyTenure)>>,
     pub(crate) ended: oneshot::Sender<DialEnd>,
+}
+
+impl Dial {
+    /// Tells the dialer which key has answered, whether this link or another link to the peer is kept.
+    pub(crate) fn note_answer(&mut self, engine: &Engine, peer: &Peer) {
+        if let Some((answered, tenure)) = self.answered.take().zip(engine.tenure_of(peer)) {
+            let _ = answered.send((peer.key, tenure));
+        }
+    }
 }
 
 /// A request of the engine to the task that serves admins.

@@ -19,29 +19,19 @@ pub trait PrincipalSource: Debug + Send + Sync {
     fn unmet_lines<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Vec<String>>;
 }
 
-/// Which links to a loopback listener are trusted because of their address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LoopbackTrust {
-    /// All links are trusted, because the node has no access file.
-    All,
-    /// Only callers that show no sign of a proxy are trusted.
-    Direct,
-    /// No link is trusted, because the node requires authentication.
-    None,
-}
-
 #[derive(Debug)]
 pub(crate) struct Principals {
-    pub(crate) loopback: LoopbackTrust,
+    /// Whether only keys and tokens count, even for the node's own user.
+    pub(crate) requires_auth: bool,
     /// The principals from the options and the listeners.
     configured: Mutex<Vec<Principal>>,
     servers: Mutex<Vec<Weak<dyn PrincipalSource>>>,
 }
 
 impl Principals {
-    pub(crate) fn new(loopback: LoopbackTrust, configured: Vec<Principal>) -> Self {
+    pub(crate) fn new(requires_auth: bool, configured: Vec<Principal>) -> Self {
         Self {
-            loopback,
+            requires_auth,
             configured: Mutex::new(configured),
             servers: Mutex::default(),
         }

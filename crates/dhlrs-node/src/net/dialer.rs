@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use dhlrs_link::{Ending, EndingKind, Party, Peer, Side};
+use dhlrs_identity::PublicKey;
+use dhlrs_link::{Ending, EndingKind, KeyTenure, Medium, Party, Peer, Side};
 use dhlrs_path::NodeName;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::ProblemKind;
@@ -97,6 +98,15 @@ impl Dialer {
                 debug!(url = %self.url.clone().without_key(), %error, "not connected");
             }
             self.report(Some(error.to_string())).await;
+            if error
+                .ending()
+                .is_some_and(|ending| (ending.kind, ending.by) == (EndingKind::WrongKey, Party::Us))
+            {
+                let (url, message) = (self.url.to_string(), Some(error.to_string()));
+                self.linker
+                    .report_problem(ProblemKind::KeyChanged, url, message)
+                    .await;
+            }
             let is_refused = !error.kind().is_transient();
             self.linker
                 .neighbours
@@ -127,10 +137,17 @@ impl Dialer {
                 });
             }
         };
+        let is_own_user = channel.medium() == Medium::Local;
+        let keys = match self.url.key() {
+            Some(key) => vec![key],
+            None if is_own_user => Vec::new(),
+            None => self.linker.known_keys.at(&self.url).await,
+        };
         let side = Side::Connected {
-            key: self.url.key(),
+            keys,
             last: last.clone(),
         };
+        let (answer_sender, answered) = oneshot::channel();
         let (sender, ended) = oneshot::channel();
         let command = Command::Opened {
             channel,
@@ -139,10 +156,16 @@ impl Dialer {
             dial: Some(Dial {
                 url: self.url.to_string(),
                 needs_admission: self.is_heard,
+                answered: Some(answer_sender),
                 ended: sender,
             }),
         };
         self.linker.commands.send(command).await.ok()?;
+        if let Ok((key, tenure)) = answered.await
+            && !self.is_heard
+        {
+            self.remember(key, tenure, is_own_user).await;
+        }
         let DialEnd {
             ending,
             peer,
@@ -168,6 +191,17 @@ impl Dialer {
             was_up,
             was_lost: was_up && is_loss,
         })
+    }
+
+    /// Saves the keys that may answer at the URL from now on. The node's own user may answer with any key. Its key is
+    /// saved all the same, so that no other user can take its port.
+    async fn remember(&self, key: PublicKey, tenure: KeyTenure, is_own_user: bool) {
+        let keys = match tenure {
+            KeyTenure::Ephemeral if !is_own_user => Vec::new(),
+            KeyTenure::Ephemeral | KeyTenure::Lasting => vec![key],
+            KeyTenure::Rotating(other) => vec![key, other],
+        };
+        self.linker.known_keys.set(&self.url, keys).await;
     }
 
     /// Reports in the status why the link is down. `None`: the link is up. The driver clears the problem when an
@@ -199,9 +233,6 @@ impl Dialer {
             }
             (EndingKind::Myself, _) if !ending.is_twin() => {
                 ": this is the node's own listener; connect to the URL in another node's `ready` line"
-            }
-            (EndingKind::WrongKey, _) => {
-                ": compare the key in the URL with the one in that node's `ready` line"
             }
             _ => "",
         };

@@ -13,6 +13,7 @@ use crate::mailbox::command::Command;
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::principals::Principals;
 use crate::net::dialer::{Dialer, Outcome};
+use crate::net::known_keys::KnownKeys;
 use crate::net::listener::Bound;
 use crate::net::transports::url;
 
@@ -25,6 +26,7 @@ pub struct Linker {
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
     pub(crate) admits_remote_peers: bool,
     pub(crate) principals: Arc<Principals>,
+    pub(crate) known_keys: Arc<KnownKeys>,
 }
 
 impl Linker {

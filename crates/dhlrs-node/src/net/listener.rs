@@ -1,7 +1,7 @@
 //! Listeners: bound when the node starts, accepting until it stops.
 
 use dhlrs_engine::Engine;
-use dhlrs_link::Side;
+use dhlrs_link::{Medium, Side};
 use dhlrs_transport::{Listener, Registry, TransportErrorKind, TransportUrl};
 use tokio::sync::mpsc;
 use tokio::time::{Duration, sleep};
@@ -9,15 +9,13 @@ use tracing::{debug, warn};
 
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
-use crate::mailbox::principals::{LoopbackTrust, Principals};
+use crate::mailbox::principals::Principals;
 
 /// The pause after a failed accept, so that a broken listener does not spin.
 const FAILED_ACCEPT_PAUSE_MS: u64 = 10;
 
 pub(crate) struct Bound {
     listener: Box<dyn Listener>,
-    /// The links over which unlisted keys may connect.
-    trust: LoopbackTrust,
 }
 
 impl Bound {
@@ -29,12 +27,6 @@ impl Bound {
     ) -> Result<Self, NodeError> {
         let listener = registry.listen(url).await;
         let listener = listener.map_err(|error| NodeError::listening(error).at(url))?;
-        if principals.loopback == LoopbackTrust::None && !admits_remote_peers {
-            let message = format!(
-                "with `NodeBuilder::require_auth`, nobody could connect to {url}: add `NodeBuilder::access_file`"
-            );
-            return Err(NodeError::new(NodeErrorKind::Config, message));
-        }
         if !listener.is_local() && !admits_remote_peers {
             let others = match url.scheme() {
                 "rns" => Some("node of the mesh"),
@@ -56,14 +48,10 @@ impl Bound {
                 message,
             ));
         }
-        let trust = match listener.is_local() {
-            true => principals.loopback,
-            false => LoopbackTrust::None,
-        };
-        if trust != LoopbackTrust::None {
+        if listener.is_local() && !principals.requires_auth {
             principals.add_open_listener(listener.url().to_string());
         }
-        Ok(Self { listener, trust })
+        Ok(Self { listener })
     }
 
     pub(crate) fn url(&self) -> &TransportUrl {
@@ -105,11 +93,8 @@ impl Bound {
                     continue;
                 }
             };
-            let open = match self.trust {
-                LoopbackTrust::All => true,
-                LoopbackTrust::Direct => !channel.is_proxied(),
-                LoopbackTrust::None => false,
-            };
+            // A container's port forwarder can connect to a listener on all addresses as the container's own user.
+            let open = self.listener.is_local() && channel.medium() == Medium::Local;
             let side = Side::Accepted { open };
             if commands
                 .send(Command::Opened {

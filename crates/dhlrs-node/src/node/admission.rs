@@ -9,8 +9,9 @@ use dhlrs_wire::access::{Permit, Principal, PrincipalKind};
 
 use crate::admin::access_copy::restore_access_file;
 use crate::admin::access_file::AccessFile;
+use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::principals::{LoopbackTrust, Principals};
+use crate::mailbox::principals::Principals;
 use crate::node::builder::NodeBuilder;
 
 pub(super) fn access_file(
@@ -19,7 +20,7 @@ pub(super) fn access_file(
     data_dir: Option<&Path>,
 ) -> Result<Option<AccessFile>, NodeError> {
     let wrong = |why: String| NodeError::new(NodeErrorKind::Access, why);
-    if builder.allows_any && loopback_trust(builder) != LoopbackTrust::All {
+    if builder.allows_any && requires_auth(builder) {
         let why = "--allow any would give every key all rights, so it cannot be combined with --access or --require-auth";
         return Err(wrong(why.to_owned()));
     }
@@ -37,14 +38,7 @@ pub(super) fn access_file(
     };
     let allowed = builder.allowed.iter().map(|(key, _)| *key);
     let unlimited: BTreeSet<PublicKey> = allowed.chain([own_key]).collect();
-    let first_admin = builder
-        .first_admin
-        .filter(|key| *key != own_key && !path.exists());
-    if let Some(admin) = first_admin.filter(|admin| unlimited.contains(admin)) {
-        return Err(wrong(format!(
-            "the key {admin} becomes the first admin, so leave it out of --allow"
-        )));
-    }
+    let first_admin = builder.first_admin.filter(|key| !unlimited.contains(key));
     let mut stores = builder.stores.iter();
     let is_member = stores.any(|options| options.kind.cluster().is_some());
     AccessFile::open(path.clone(), unlimited, data_dir, first_admin, is_member)
@@ -60,7 +54,6 @@ pub(super) fn principals(
 ) -> Principals {
     use PrincipalKind::{Admin, Allowed, Dialled, Own};
 
-    let loopback = loopback_trust(builder);
     let unlimited = |kind, name: String| Principal::new(kind, name, vec![Permit::UNLIMITED]);
     let own = Vec::from_iter([own_key].into_iter().chain(builder.other_member_key));
     let as_own = |key: &PublicKey| Principal::new(Own, key.to_string(), vec![Permit::ADMIN]);
@@ -78,20 +71,21 @@ pub(super) fn principals(
     for key in &builder.admins {
         all.push(Principal::new(Admin, key.to_string(), Vec::new()));
     }
-    if loopback == LoopbackTrust::All {
-        all.extend(
-            connects
-                .iter()
-                .map(|url| unlimited(Dialled, url.to_string())),
-        );
+    if !requires_auth(builder) {
+        let syncing = |url: &TransportUrl| Principal::new(Dialled, url.to_string(), Vec::new());
+        all.extend(connects.iter().map(syncing));
     }
-    Principals::new(loopback, all)
+    Principals::new(requires_auth(builder), all)
 }
 
-const fn loopback_trust(builder: &NodeBuilder) -> LoopbackTrust {
-    match builder.access_file {
-        _ if builder.requires_auth => LoopbackTrust::None,
-        Some(_) => LoopbackTrust::Direct,
-        None => LoopbackTrust::All,
+const fn requires_auth(builder: &NodeBuilder) -> bool {
+    builder.requires_auth || builder.access_file.is_some()
+}
+
+/// Returns the key of the node's user. `None`: the node is a client, or its user has no readable key file.
+pub(super) fn user_key(builder: &NodeBuilder) -> Option<PublicKey> {
+    if builder.first_admin.is_some() || builder.client || !builder.disks.is_real() {
+        return builder.first_admin;
     }
+    Identity::of_user().map(|user| user.key())
 }

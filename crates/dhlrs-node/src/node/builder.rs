@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use dhlrs_bag::Content;
-use dhlrs_engine::MemoryLimit;
+use dhlrs_engine::{MemoryLimit, Relaying};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
@@ -44,6 +44,8 @@ pub struct NodeBuilder {
     pub(crate) allowed: Vec<(PublicKey, Option<NodeName>)>,
     /// The key of the cluster's other secret. `None`: the node is not a member, or the secret is not being rotated.
     pub(crate) other_member_key: Option<PublicKey>,
+    /// Whether everybody can derive the node's key, as that of a cluster without a secret.
+    pub(crate) has_derivable_key: bool,
     pub(crate) allows_any: bool,
     pub(crate) access_file: Option<PathBuf>,
     pub(crate) requires_auth: bool,
@@ -52,7 +54,7 @@ pub struct NodeBuilder {
     pub(crate) client: bool,
     /// Whether a failed link is left out of the log.
     pub(crate) is_quiet: bool,
-    pub(crate) relays: bool,
+    pub(crate) relaying: Relaying,
     /// `None`: the default limit, and a single key may use all links.
     pub(crate) links_max: Option<usize>,
     pub(crate) memory_limit: Option<MemoryLimit>,
@@ -88,15 +90,15 @@ impl NodeBuilder {
             connects: Vec::new(),
             allowed: Vec::new(),
             other_member_key: None,
+            has_derivable_key: false,
             allows_any: false,
             access_file: None,
-
             requires_auth: false,
             first_admin: None,
             store_defaults: Arc::new(|options| options),
             client: false,
             is_quiet: false,
-            relays: true,
+            relaying: Relaying::default(),
             links_max: None,
             memory_limit: None,
             stores: Vec::new(),
@@ -179,21 +181,24 @@ impl NodeBuilder {
         self
     }
 
-    /// Listens at a URL; call it once for each URL. A listener that only this machine can reach accepts every key. Any
-    /// other listener, and every listener at a broker, needs [`allow`](Self::allow) or [`allow_any`](Self::allow_any).
+    /// Listens at a URL; call it once for each URL. A listener on loopback admits the programs of this user, on Linux. Any
+    /// other listener needs [`allow`](Self::allow), [`allow_any`](Self::allow_any) or an [access file](Self::access_file).
     pub fn listen(mut self, url: impl Into<String>) -> Self {
         self.listens.push(url.into());
         self
     }
 
-    /// Connects to a URL, and reconnects for as long as the node runs. Call it once for each URL. With `?key=KEY`, only a
-    /// peer with that key is accepted.
+    /// Connects to a URL, and reconnects for as long as the node runs. Call it once for each URL.
+    ///
+    /// The peer must have the key in `?key=KEY`, or else the key that first answered at the URL. It may only sync the
+    /// replicated stores of this node, unless it is [allowed](Self::allow) or a program of this user.
     pub fn connect(mut self, url: impl Into<String>) -> Self {
         self.connects.push(url.into());
         self
     }
 
-    /// Lets a key connect to any listener. With a name, the key may use only this name, and no other key may use it.
+    /// Lets a key connect to any listener, and read and write all stores. With a name, the key may use only this name,
+    /// and no other key may use it.
     pub fn allow(mut self, key: PublicKey, name: Option<NodeName>) -> Self {
         self.allowed.push((key, name));
         self
@@ -206,23 +211,29 @@ impl NodeBuilder {
         self.allow(key, None)
     }
 
+    /// Declares that everybody can derive the node's key, so that it counts only from a program of this user.
+    #[doc(hidden)]
+    pub fn derivable_key(mut self) -> Self {
+        self.has_derivable_key = true;
+        self
+    }
+
     /// Lets every key connect to every listener, and so read and write the stores. Names that [`allow`](Self::allow) reserves
-    /// stay reserved, and only an [`admin`](Self::admin) or a local program may grant and revoke.
+    /// stay reserved, and only an [`admin`](Self::admin) or the node's own user may grant and revoke.
     pub fn allow_any(mut self) -> Self {
         self.allows_any = true;
         self
     }
 
     /// Gives each key the rights of its lines in this file: `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. The node
-    /// creates a missing file, and reads it again when it changes. A peer that the node dials then needs a line too, or
-    /// [`allow`](Self::allow).
+    /// creates a missing file, and reads it again when it changes. This implies [`require_auth`](Self::require_auth).
     pub fn access_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.access_file = Some(file.into());
         self
     }
 
-    /// Sets whether every caller needs a known key or a token. Then neither loopback nor a dialled URL gives rights, and no HTTP
-    /// router of the node trusts all callers. A listener needs [`access_file`](Self::access_file) or [`allow`](Self::allow).
+    /// Sets whether every caller needs a known key or a token. Then neither the node's own user nor a dialled URL gives
+    /// rights, and no HTTP router of the node trusts a caller without a token.
     pub fn require_auth(mut self, requires: bool) -> Self {
         self.requires_auth = requires;
         self
@@ -234,8 +245,8 @@ impl NodeBuilder {
         self.requires_auth
     }
 
-    /// Makes this key an admin if the node has to create its [access file](Self::access_file). A member of a cluster
-    /// does so only if no member has an access file to copy.
+    /// Makes this key an admin while no [access file](Self::access_file) has one. By default, that is the key in the user's
+    /// key file. If the node has to create its access file, it also writes a line for this key.
     pub fn first_admin(mut self, key: PublicKey) -> Self {
         self.first_admin = Some(key);
         self
@@ -257,7 +268,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes the node a client: its name is never announced, and answers return to it along the route of its requests.
+    /// Makes the node a client: it never relays, its name is never announced, and answers return to it along the route of
+    /// its requests.
     pub fn client(mut self, client: bool) -> Self {
         self.client = client;
         self
@@ -269,11 +281,15 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets whether the node relays requests between its neighbours. By default it does, even as a client. With
-    /// `false`, it can connect to separate networks without joining them. Each network still reaches the node's own
-    /// stores, and its replicated stores exchange changes with all neighbours.
+    /// Sets whether the node relays requests between all of its neighbours, or between none. A relayed request has this
+    /// node's rights. By default, the node relays, except between two peers that it has dialled. Its replicated stores
+    /// exchange changes with all neighbours in any case.
     pub fn relay(mut self, relays: bool) -> Self {
-        self.relays = relays;
+        self.relaying = if relays {
+            Relaying::Always
+        } else {
+            Relaying::Never
+        };
         self
     }
 
@@ -316,8 +332,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Lets a key ask the process with the [`root_key`](Self::root_key) to grant, revoke and evict. Clients on the same
-    /// machine may always ask. The key has to be connected directly. Call it once for each key.
+    /// Lets a key ask the process with the [`root_key`](Self::root_key) to grant, revoke and evict. An admin of the
+    /// node may always ask. The key has to be connected directly. Call it once for each key.
     pub fn admin(mut self, key: PublicKey) -> Self {
         self.admins.push(key);
         self

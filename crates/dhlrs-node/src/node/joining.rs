@@ -87,13 +87,8 @@ pub async fn join_with<E: From<NodeError>>(
         let url: TransportUrl = format!("{url}{separator}key={}", invitation.inviter)
             .parse()
             .map_err(NodeError::connecting)?;
-        let client = |identity: &Identity| {
-            equip(
-                Node::client(url.to_string())?
-                    .relay(false)
-                    .identity(identity.clone()),
-            )
-        };
+        let client =
+            |identity: &Identity| equip(Node::client(url.to_string())?.identity(identity.clone()));
         let as_guest = client(&guest)?;
         let as_enrolled = client(next.as_ref().unwrap_or(&identity))?;
         let as_before = client(&identity)?;

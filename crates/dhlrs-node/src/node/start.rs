@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use dhlrs_engine::Input;
-use dhlrs_engine::{AccessList, Config, Engine, REMOTE_RESOLVER};
+use dhlrs_engine::{AccessList, Config, Engine, REMOTE_RESOLVER, Relaying};
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
+use dhlrs_link::KeyTenure;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
 use dhlrs_rules::FunctionOptions;
@@ -22,7 +23,6 @@ use crate::admin::attributions::collect_attributions;
 use crate::admin::history::tend_history;
 use crate::admin::joined::Joined;
 use crate::admin::kept_options::KeptOptions;
-use crate::admin::known_keys::follow_keys;
 use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
@@ -45,11 +45,12 @@ use crate::mailbox::strong_port::{StrongPort, StrongPorts};
 use crate::mailbox::turn_times::TurnTimes;
 use crate::net::airtime::report_airtime;
 use crate::net::dialer::Dialer;
+use crate::net::known_keys::KnownKeys;
 use crate::net::linker::Linker;
 use crate::net::listener::Bound;
 use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
-use crate::node::admission::{access_file, principals};
+use crate::node::admission::{access_file, principals, user_key};
 use crate::node::builder::NodeBuilder;
 use crate::node::checks::{
     Topic, check_exact_forwards, check_member, check_rules, stores, topics, warn_of_lacking_targets,
@@ -144,7 +145,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         defaults: builder.store_defaults.clone(),
     };
     outside.spawn(Administration::new(stores.clone(), access, kept).run(ends.admin_calls));
-    spawn_file_upkeep(&mut outside, &builder, &stores.node, &network);
+    spawn_history_upkeep(&mut outside, &builder, &stores.node);
     if let Some(dir) = real_dir(&builder)
         .filter(|_| joined.is_some())
         .map(FilePath::to_owned)
@@ -367,6 +368,7 @@ fn wire_driver(
     network: &Network,
     plan: &StorePlan,
 ) -> Result<(Driver, DriverEnds), NodeError> {
+    let known_keys = real_dir(builder).map(KnownKeys::open).transpose()?;
     let (strong, ports) = StrongPorts::new(plan.strong_stores());
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
@@ -452,6 +454,7 @@ fn wire_driver(
         neighbours,
         admits_remote_peers: network.admits_remote_peers,
         principals: network.principals.clone(),
+        known_keys: Arc::new(known_keys.unwrap_or_default()),
     };
     let shared = Arc::new(shared);
     builder.started.get_or_init(|| Arc::downgrade(&shared));
@@ -498,13 +501,7 @@ async fn run_driver(
     Ok(running)
 }
 
-/// Starts the tasks that maintain the history and the known keys in the data directory.
-fn spawn_file_upkeep(
-    outside: &mut JoinSet<()>,
-    builder: &NodeBuilder,
-    node: &NodeHandle,
-    network: &Network,
-) {
+fn spawn_history_upkeep(outside: &mut JoinSet<()>, builder: &NodeBuilder, node: &NodeHandle) {
     let Some(dir) = real_dir(builder) else {
         return;
     };
@@ -513,13 +510,6 @@ fn spawn_file_upkeep(
         .chain(builder.member_dir.clone())
         .collect();
     outside.spawn(tend_history(node.shared.clone(), dirs, builder.history));
-    if !network.connects.is_empty() {
-        outside.spawn(follow_keys(
-            node.clone(),
-            dir.to_owned(),
-            network.connects.clone(),
-        ));
-    }
 }
 
 fn spawn_topics(
@@ -602,9 +592,15 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     for (key, name) in &builder.allowed {
         link.admission.allow(*key, name.clone());
     }
-    if builder.requires_auth {
-        link.admission.allow(identity.key(), None);
+    link.admission.allow(identity.key(), None);
+    if builder.has_derivable_key {
+        link.admission.mark_derivable(identity.key());
     }
+    link.tenure = match builder.other_member_key {
+        Some(other) => KeyTenure::Rotating(other),
+        None if identity.is_ephemeral => KeyTenure::Ephemeral,
+        None => KeyTenure::Lasting,
+    };
     if builder.allows_any {
         link.admission.allow_any();
     }
@@ -615,7 +611,14 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
         announced: !builder.client,
         entropy: random_bytes()?,
     });
-    engine.set_relay(builder.relays);
+    engine.set_relaying(if builder.client {
+        Relaying::Never
+    } else {
+        builder.relaying
+    });
+    if let Some(key) = user_key(builder) {
+        engine.set_user_key(key);
+    }
     if let Some(key) = builder.other_member_key {
         engine.set_other_member_key(key);
     }

@@ -287,9 +287,11 @@ impl Driver {
             ""
         };
         let news = format!("connected with {peer} at {address}{sealed}");
-        if let Some(dial) = &connection.dial {
-            self.engine
-                .report_problem(ProblemKind::LinkDown, dial.url.clone(), None);
+        if let Some(dial) = &mut connection.dial {
+            dial.note_answer(&self.engine, peer);
+            for kind in [ProblemKind::LinkDown, ProblemKind::KeyChanged] {
+                self.engine.report_problem(kind, dial.url.clone(), None);
+            }
         }
 
         self.neighbours.send_modify(|state| {
@@ -326,7 +328,13 @@ impl Driver {
             self.state.log.info(&news);
             self.neighbours.send_modify(|state| state.down(&peer.name));
         }
-        if let Some(dial) = dial {
+        if let Some(mut dial) = dial {
+            if let Some(peer) = peer
+                .as_ref()
+                .filter(|_| ending.kind == EndingKind::Duplicate)
+            {
+                dial.note_answer(&self.engine, peer);
+            }
             let _ = dial.ended.send(DialEnd {
                 ending,
                 peer,

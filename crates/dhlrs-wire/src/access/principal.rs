@@ -33,9 +33,9 @@ pub enum PrincipalKind {
     Admin,
     /// The key of the node itself. The members of a cluster derive this key from the cluster secret.
     Own,
-    /// A key that connected to a loopback listener.
+    /// The node's own user, at a node without an access file.
     Loopback,
-    /// The key of the peer at a `--connect` URL.
+    /// The key of the peer at a `--connect` URL. Without permits, it may only sync replicated stores.
     Dialled,
     /// A caller of an HTTP server that does not require tokens.
     Anonymous,

@@ -47,7 +47,16 @@ fn path(url: &TransportUrl) -> Result<&str> {
 }
 fn channel(stream: io::Result<UnixStream>, url: &TransportUrl) -> Result<Box<dyn Channel>> {
     let socket = stream.map_err(|error| failed(url, &error))?;
-    let channel = StreamChannel::new(socket, url.path(), Medium::Local);
+    // A node trusts a `Local` peer, so that must be a process of this user. The peer of a new pair is this process.
+    let user = |socket: &UnixStream| socket.peer_cred().map(|peer| peer.uid());
+    let own = UnixStream::pair().and_then(|(own, _)| user(&own));
+    let is_own = own.is_ok_and(|own| user(&socket).is_ok_and(|peer| peer == own));
+    let medium = if is_own {
+        Medium::Local
+    } else {
+        Medium::Network
+    };
+    let channel = StreamChannel::new(socket, url.path(), medium);
     Ok(Box::new(channel))
 }
 fn failed(url: &TransportUrl, error: &io::Error) -> TransportError {

@@ -199,6 +199,10 @@ impl Camp {
                 .chain(listeners)
                 .map(OsString::from),
         );
+        // Elsewhere, the nodes would recognise neither each other nor the browser. Their data is made up.
+        if !cfg!(target_os = "linux") {
+            arguments.extend(["--allow", "any"].map(OsString::from));
+        }
         if role == Role::Base {
             let key = self.scratch.path().join(ROOT_KEY);
             arguments.extend(["--root-key".into(), key.into()]);

@@ -5,6 +5,7 @@ use tokio::time::{Duration, sleep, timeout};
 
 use super::PATIENCE;
 use super::camp::Role;
+use crate::client::identity_file;
 use crate::error::{Failure, FailureKind};
 
 const GOODBYE_MS_MAX: u64 = 1_000;
@@ -27,11 +28,12 @@ impl Client {
     pub(super) async fn connect(role: Role, url: &str, name: &str) -> Result<Self, Failure> {
         let name = dhlrs::NodeName::new("demo", name)
             .map_err(|cause| Failure::new(FailureKind::Bug, cause.to_string()).caused_by(cause))?;
-        let node = Node::builder(name)
-            .client(true)
-            .connect(url)
-            .start()
-            .await?;
+        let mut builder = Node::builder(name).client(true).connect(url);
+        // Where a node cannot read the owner of a socket, it knows its user by this key.
+        if let Ok(user) = identity_file::of_user(None, true) {
+            builder = builder.identity(dhlrs::Identity::from_seed(user.to_bytes()));
+        }
+        let node = builder.start().await?;
         node.connected(PATIENCE).await?;
         let store = node.remote(&role.store()?);
         awaited(|| store.get("")).await?;

@@ -64,7 +64,7 @@ async fn run(
     systemd::notify_ready("joined the cluster");
     let url = cluster.url().unwrap_or_default();
     if let Ok(node) = cluster.node() {
-        say_who_may_connect(args, &node, &[]);
+        say_who_may_connect(args, &node);
     }
     let mut urls = [url].into_iter().chain(http_url);
     let said = urls

@@ -11,6 +11,7 @@ use crate::begin::serve::reloading::Reloading;
 use crate::client::tls_failure;
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
+use crate::values::binding::Allowed;
 
 /// An HTTP listener that is bound before its node starts. Without `--http`, it does nothing.
 #[derive(Debug)]
@@ -108,7 +109,8 @@ fn options(args: &ServeArgs, files: &Reloading) -> Options {
     }
     match &files.tokens {
         Some((tokens, _)) => options.tokens(tokens.clone()),
-        None => options.trust_all_callers(),
+        None if args.allow.contains(&Allowed::Any) => options.trust_all_callers(),
+        None => options,
     }
 }
 

@@ -35,7 +35,7 @@ const ADDITIONS: &str = "
     location /db/ { proxy_pass http://dhlrs/; }";
 
 /// The options that the shipped file recommends.
-const RECOMMENDED: &str = "--require-auth --access keys --http-tokens tokens";
+const RECOMMENDED: &str = "--access keys --http-tokens tokens";
 
 struct Proxied {
     _processes: (Running, Server),

@@ -3,6 +3,7 @@
 //! The tests `rights` of `dhlrs-engine` send each variant of the wire, also those for grants, mirrors and further pages.
 
 mod links;
+mod unlisted;
 
 use std::io::Cursor;
 use std::time::Duration;
