@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import contextvars
 import io
+import itertools
 import json
 import sys
 import threading
@@ -12,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from unittest import mock
 
 import dhlrs
 import httpx
@@ -295,25 +298,27 @@ class Keys(Case):
 
 
 class Renewal(Case):
-    def test_threads_and_tasks_share_a_renewal(self):
+    def test_threads_and_tasks_get_a_new_token_after_a_refusal(self):
         self.serve()
-        tokens = [token(), token(), token(life_s=-1)]
-        store = self.store(tokens.pop)
+        tokens = [token(life_s=-1)]
+
+        def next_token():
+            return tokens.pop() if tokens else token()
+
+        store = self.store(next_token)
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(lambda _: store.add("users.ada.n", 1), range(8)))
-        self.assertEqual((store.get("users.ada.n"), len(tokens)), (8, 1))
         store.attach("users.ada.photo", io.BytesIO(b"a portrait"))
-        self.assertEqual(tokens, [])
 
         async def supply():
-            return tokens.pop()
+            return next_token()
 
         async def add():
             async with dhlrs.connect_async(self.node.url, token=supply) as connection:
                 own = connection.store("main")
                 await asyncio.gather(*(own.add("users.ada.n", 1) for _ in range(8)))
 
-        tokens += [token(), token(life_s=-1)]
+        tokens += 8 * [token(life_s=-1)]
         asyncio.run(add())
         self.assertEqual(store.get("users.ada.n"), 16)
         self.assertRaisesRegex(TypeError, "connect_async", self.store(supply).get, "users.ada")
@@ -329,12 +334,14 @@ class Renewal(Case):
         def supply():
             if not seen:
                 return token(life_s=3)
-            writer.add("users.ada.n", 1)
-            if writer.get("users.ada.n") < 2:
+            # The login is down until the stream has failed to reopen twice.
+            if len(logs.records) < 2:
+                writer.set("users.ada.n", len(logs.records))
                 raise OSError("the login is down")
+            writer.set("users.ada.n", 2)
             return token()
 
-        with self.assertLogs("dhlrs"):
+        with self.assertLogs("dhlrs") as logs:
             for event in self.store(supply).watch("users.ada.n"):
                 seen.append((event.kind, event.value))
                 if event.value == 2:
@@ -353,8 +360,13 @@ class PresentUser(Case):
     def supply(self):
         return self.user and token(sub=self.user, **{"https://example.org/teams": "red"})
 
-    def present_store(self, supply=None, present_user=True):
-        return self.store(supply or self.supply, present_user=present_user)
+    def present_store(self, supply=None):
+        return self.store(supply or self.supply)
+
+    def sign_in_slowly(self, user):
+        """An operation trusts its token for a second."""
+        self.user = user
+        time.sleep(1)
 
     def refuses(self, kind, call, *arguments):
         self.assertRaisesRegex(dhlrs.Error, f"^{kind}", call, *arguments)
@@ -367,7 +379,55 @@ class PresentUser(Case):
         self.user = "bo"
         self.refuses("denied", store.get, "users.ada.pin")
         self.assertEqual(store.get("users.bo.pin"), 2)
-        self.assertRaises(TypeError, self.store, OPERATOR, present_user=True)
+        self.assertEqual(self.store(OPERATOR, present_user=True).get("users.ada.pin"), 1)
+
+    def test_an_operation_asks_once_and_keeps_its_token(self):
+        opaque = [f"the.ticket.of.guest-{number}" for number in range(5)]
+        self.serve(more=("--http-tokens", "own"), own="".join(f"{one} write\n" for one in opaque))
+        store = self.store(opaque.pop)
+
+        async def write():
+            async with dhlrs.connect_async(self.node.url, token=opaque.pop) as own:
+                await asyncio.gather(*(own.store("main").add("n", 1) for _ in range(3)))
+
+        with mock.patch("dhlrs._bearer.POLL_S", WAIT_S_MAX):
+            asyncio.run(write())
+            self.assertEqual(store.update("n", lambda n: n + 1), 4)
+            self.assertEqual((store.get("n"), opaque), (4, []))
+
+    def test_tasks_with_users_of_their_own_share_no_batch(self):
+        name = contextvars.ContextVar("name")
+        tokens = {user: token(sub=user) for user in ("ada", "bo")}
+
+        async def read(store, user):
+            name.set(user)
+            pins = (store.get(f"users.{owner}.pin") for owner in tokens)
+            return [
+                getattr(pin, "kind", pin)
+                for pin in await asyncio.gather(*pins, return_exceptions=True)
+            ]
+
+        async def read_all():
+            async with dhlrs.connect_async(self.node.url, token=lambda: tokens[name.get()]) as own:
+                return await asyncio.gather(*(read(own.store("main"), user) for user in tokens))
+
+        self.assertEqual(asyncio.run(read_all()), [[1, "denied"], ["denied", 2]])
+
+    def test_a_refused_write_is_not_retried_as_the_next_user(self):
+        tokens = [token(sub="bo"), token(life_s=-1)]
+        self.refuses("user_changed", self.store(tokens.pop).set, "lobby.door", "open")
+
+    def test_the_pages_of_a_query_stay_with_their_user(self):
+        self.operator.set("lobby", {"red": {"size": 5}, "blue": {"size": 6}})
+        rows = self.present_store().query_all("lobby.*", limit=1)
+        next(rows)
+        self.sign_in_slowly("bo")
+        self.refuses("user_changed", next, rows)
+
+    def test_a_watch_fails_if_each_call_gives_another_user(self):
+        numbers = itertools.count()
+        store = self.store(lambda: token(sub=f"guest{next(numbers)}"))
+        self.assertRaisesRegex(dhlrs.Error, "user_changed.*caches", next, store.watch("lobby"))
 
     def test_the_function_learns_that_a_node_has_refused_its_cached_token(self):
         def supply(refused=None):
@@ -380,22 +440,20 @@ class PresentUser(Case):
 
     def test_an_update_and_a_lock_stay_with_their_user(self):
         def change(_):
-            self.user = "bo"
+            self.sign_in_slowly("bo")
             return "open"
 
         store = self.present_store()
         self.refuses("user_changed", store.update, "lobby.door", change)
         self.user = "ada"
         with self.assertLogs("dhlrs"), store.lock("lobby.key"):
-            self.user = "bo"
+            self.sign_in_slowly("bo")
         self.assertEqual(self.operator.get("lobby.door"), "shut")
         self.assertIsNotNone(self.operator.get("lobby.key"))
 
     def test_no_waiting_write_is_sent_as_the_next_user(self):
         async def write():
-            async with dhlrs.connect_async(
-                self.node.url, token=self.supply, present_user=True
-            ) as own:
+            async with dhlrs.connect_async(self.node.url, token=self.supply) as own:
                 store = own.store("main")
                 former = [store.set("lobby.a", 1), store.set("lobby.a", 2), store.add("lobby.b", 1)]
                 self.user = "bo"
@@ -411,13 +469,15 @@ class PresentUser(Case):
             return self.supply()
 
         async def write():
-            async with dhlrs.connect_async(self.node.url, token=supply, present_user=True) as own:
+            async with dhlrs.connect_async(self.node.url, token=supply) as own:
                 await own.store("main").get("lobby")
                 former = asyncio.ensure_future(own.store("main").set("lobby.a", 1))
                 self.user = "bo"
+                await own.store("main").set("users.bo.pin", 3)
                 await former
 
         self.refuses("user_changed", asyncio.run, write())
+        self.assertEqual(self.operator.get("users.bo.pin"), 3)
 
     def test_a_watch_shows_the_next_user_no_event_of_the_former(self):
         store = self.present_store()
@@ -432,7 +492,7 @@ class PresentUser(Case):
             return self.supply()
 
         async def watch():
-            async with dhlrs.connect_async(self.node.url, token=supply, present_user=True) as own:
+            async with dhlrs.connect_async(self.node.url, token=supply) as own:
                 events = own.store("main").watch("lobby.door")
                 await anext(events)
                 self.user = "bo"
@@ -443,12 +503,11 @@ class PresentUser(Case):
         self.refuses("no_token", asyncio.run, asyncio.wait_for(watch(), WAIT_S_MAX))
 
     def test_a_watch_waits_for_the_renewal_of_an_expired_token(self):
-        for present_user in (True, False):
-            store = self.present_store(lambda: token(life_s=next(self.lives, 600)), present_user)
-            self.lives = iter(7 * [-5])
-            with self.assertLogs("dhlrs"):
-                self.assertEqual(next(store.watch("users.ada.pin")).value, 1)
-            store = self.present_store(lambda: token(SECRET.upper()), present_user)
+        lives = iter(7 * [-5])
+        store = self.present_store(lambda: token(life_s=next(lives, 600)))
+        with self.assertLogs("dhlrs"):
+            self.assertEqual(next(store.watch("users.ada.pin")).value, 1)
+            store = self.present_store(lambda: token(SECRET.upper()))
             self.refuses("no_token", next, store.watch("users.ada.pin"))
 
 

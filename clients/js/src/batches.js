@@ -51,7 +51,7 @@ export class Batches {
   /** @type {(store: string, path: string, request: Request) => Promise<Answer>} Like `Http.json`, below `/v2/stores/STORE`. */
   json(store, path, request) {
     const isPaused = this.#pauseMs > 0 && performance.now() < this.#failedAtMs + this.#pauseMs;
-    const text = isPaused || request.doubtedIn !== undefined || !fetchKind() ? undefined : textOf(path.slice("/v2/stores//".length + store.length), request);
+    const text = isPaused || !fetchKind() ? undefined : textOf(path.slice("/v2/stores//".length + store.length), request);
     if (!text) return this.#http.json(path, request, this.#parse);
     return new Promise((resolve, reject) => {
       const batch = this.#batchFor(store, request, text.length + 1);
@@ -94,12 +94,11 @@ export class Batches {
   /** @type {(batch: Batch, calls: Call[]) => Promise<void>} */
   async #exchange(batch, calls) {
     if (!this.#hasRoute) {
-      await this.#probe(batch);
+      await this.#probe(batch, calls[0]);
       calls = calls.filter((call) => !call.request.signal?.aborted);
       if (!this.#hasRoute) return calls.forEach((call) => call.resolve(this.#alone(call)));
     }
     const beganAtMs = Date.now();
-    const doubtedIn = this.#http.tokenEpoch;
     let answer;
     try {
       answer = await this.#post(batch, calls);
@@ -109,7 +108,7 @@ export class Batches {
       const isInDoubt = error.kind === "outcome_unknown";
       if ([error.kind, Object(error.cause).kind].includes("timeout") && error.status === null) throw error;
       if (isInDoubt && Date.now() - beganAtMs > RESEND_MS_MAX) throw error;
-      for (const call of calls) call.resolve(isInDoubt ? this.#alone({ ...call, request: { ...call.request, doubtedIn } }).catch(doubted) : this.#alone(call));
+      for (const call of calls) call.resolve(isInDoubt ? this.#alone(call).catch(doubted) : this.#alone(call));
       return;
     }
     this.#pauseMs = 0;
@@ -123,11 +122,11 @@ export class Batches {
     });
   }
 
-  /** @param {Batch} batch Some refusals of a proxy look like a lost answer, so an empty batch tries the route first. */
-  async #probe(batch) {
+  /** @type {(batch: Batch, first: Call) => Promise<void>} Some refusals of a proxy look like a lost answer, so an empty batch tries the route first. */
+  async #probe(batch, first) {
     const beganAtMs = performance.now();
     try {
-      await this.#post({ ...batch, msMax: Math.min(batch.msMax ?? Infinity, PROBE_MS_MAX) }, []);
+      await this.#post({ ...batch, msMax: Math.min(batch.msMax ?? Infinity, PROBE_MS_MAX) }, [], first.request.callers);
       this.#hasRoute = true;
     } catch {
       // Probes may take a tenth of the time.
@@ -135,11 +134,10 @@ export class Batches {
     }
   }
 
-  /** @type {(batch: Batch, calls: Call[]) => Promise<Answer>} */
-  #post({ store, isWrite, msMax }, calls) {
+  /** @type {(batch: Batch, calls: Call[], callers?: Request["callers"]) => Promise<Answer>} */
+  #post({ store, isWrite, msMax }, calls, callers = calls.flatMap((call) => call.request.callers ?? [])) {
     const body = `[${calls.map((call) => call.text).join(",")}]`;
     const headers = { Accept: calls[0]?.request.headers?.Accept ?? "*/*" };
-    const callers = this.#http.user && calls.flatMap((call) => call.request.callers ?? []);
     return this.#http.json(`/v2/batches/${store}`, { method: "POST", headers, body, msMax, callers, isWrite: isWrite && calls.length > 0 }, (text) => {
       const answers = this.#parse(text);
       const isAnswer = (/** @type {any} */ own) => own === null || own.status < 300 || own.body?.error;

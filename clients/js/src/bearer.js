@@ -1,17 +1,13 @@
-// The token that a client sends: a fixed one, or the last result of a function.
+// The token that a client sends: a fixed one, or the result of a function.
 
 import { DhlrsError } from "./errors.js";
-import { PresentUser, userChanged } from "./present-user.js";
+import { Caller, PresentUser, userChanged } from "./present-user.js";
 
 /** @import { Reply } from "./node-http.js" */
-/** @import { Caller } from "./present-user.js" */
-
-/** Without `presentUser`, the time for which streams wait for the function to replace an expired token. */
-const EXPIRED_MS_MAX = 15_000;
 
 /**
- * An access token, or a function that supplies one. The function is called again when a node has refused its last result.
- * With `presentUser`, that call gets the refused token, so that a cache can drop it.
+ * An access token, or a function that returns the token of the user who is signed in. Each operation calls it, so it must answer
+ * from a cache. After a refusal, the next call gets the refused token, so that the cache can drop it.
  *
  * @typedef {string | (() => Supplied) | ((refused?: string) => Supplied)} Token
  */
@@ -20,31 +16,20 @@ const EXPIRED_MS_MAX = 15_000;
 
 /**
  * @typedef {object} SendOptions
- * @property {boolean} isRepeatable `false`: the request begins with a new token, and gets one attempt.
+ * @property {boolean} isRepeatable `false`: the request gets one attempt.
  * @property {boolean} isWrite
  * @property {AbortSignal} signal
- * @property {number} [epoch] The request is sent only in this epoch.
- * @property {readonly (Caller | undefined)[]} [callers] The request is sent only as their user.
+ * @property {readonly Caller[]} [callers] The operations in the request. `undefined`: it is an operation of its own.
  */
 
 export class Bearer {
-  #source;
-  /** @type {Promise<string | undefined> | undefined} */
-  #present;
-  /** @type {string | undefined} */
-  #last;
-  /** Rises when the token gets another owner of idempotency keys. A renewed JWT keeps its user. */
-  epoch = 0;
-  /** @type {number | undefined} The time at which a node first refused a stream's token as expired. `undefined`: it has accepted one since. */
-  #expiredAtMs;
+  #fixed;
 
-  /** @param {{ token?: Token, presentUser?: boolean }} options */
-  constructor({ token, presentUser }) {
-    this.#source = typeof token === "function" ? token : checked(token);
-    if (!presentUser) return;
-    if (typeof token !== "function") throw new TypeError("with `presentUser`, `token` must be a function");
-    /** `undefined`: the client lacks the option `presentUser`. */
-    this.user = new PresentUser((refused) => resultOf(() => (refused ? token(refused) : token())));
+  /** @param {{ token?: Token }} options */
+  constructor({ token }) {
+    if (typeof token !== "function") this.#fixed = checked(token);
+    /** `undefined`: the token is fixed. */
+    else this.user = new PresentUser((refused) => resultOf(() => (refused ? token(refused) : token())));
   }
 
   /**
@@ -54,59 +39,39 @@ export class Bearer {
    */
   awaitsRenewal({ kind, message }) {
     // A node names this cause only in its message.
-    if (typeof this.#source !== "function" || kind !== "no_token" || !message.includes("JWT has expired")) return false;
-    return Boolean(this.user) || Date.now() < (this.#expiredAtMs ??= Date.now()) + EXPIRED_MS_MAX;
+    return Boolean(this.user) && kind === "no_token" && message.includes("JWT has expired");
   }
 
   /**
-   * Calls `attempt` with the token. If the node refuses one of the function, it calls it again with a new one.
+   * Calls `attempt` with the token. If the node refuses one of the function, it calls it again with a new one of the same user.
    *
    * @param {(token: string | undefined) => Promise<Reply>} attempt
    * @param {SendOptions} options
    */
-  async send(attempt, options) {
-    if (this.user) return sendAs(this.user, attempt, options);
-    const { isRepeatable, signal, epoch } = options;
-    const source = this.#source;
-    if (typeof source !== "function") return attempt(source);
-    if (!isRepeatable) this.#present = undefined;
+  async send(attempt, { isRepeatable, isWrite, signal, callers }) {
+    if (!this.user) return attempt(this.#fixed);
+    const all = callers ?? [new Caller(this.user)];
+    const tokens = () => Promise.race([Promise.all(all.map((caller) => caller.token())), abortOf(signal)]);
     for (let isLast = !isRepeatable; ; isLast = true) {
-      // Concurrent requests share one call.
-      const call = (this.#present ??= resultOf(source));
-      const forget = () => this.#present === call && (this.#present = undefined);
-      const token = await Promise.race([call, abortOf(signal)]).catch((error) => {
-        forget();
-        throw error;
-      });
-      const owner = /^ey[\w-]+\.ey[\w-]+\./.test(token ?? "") ? "jwt" : (token ?? "");
-      if (owner !== (this.#last ?? owner)) this.epoch++;
-      this.#last = owner;
-      if (this.epoch !== (epoch ?? this.epoch)) throw new DhlrsError("no_token", "the token has changed, so the request is not retried: it could be applied twice", { status: 401 });
+      const [token, ...others] = await tokens();
+      // The calls of such a batch go alone.
+      if (others.some((other) => other !== token)) throw userChanged();
       const response = await attempt(token);
-      if (response.status !== 401) {
-        this.#expiredAtMs = undefined;
-        return response;
+      if (response.status === 401) {
+        for (const caller of all) caller.noteRefusal();
+        if (isLast) return response;
+        await response.body?.cancel();
+        continue;
       }
-      forget();
-      if (isLast) return response;
-      await response.body?.cancel();
+      try {
+        // The caller of a write must learn its outcome, but the answer to a read must not reach the next user.
+        if (!isWrite) await tokens();
+        return response;
+      } catch (error) {
+        await response.body?.cancel();
+        throw error;
+      }
     }
-  }
-}
-
-/** @type {(user: PresentUser, attempt: (token: string | undefined) => Promise<Reply>, options: SendOptions) => Promise<Reply>} */
-async function sendAs(user, attempt, { isRepeatable, isWrite, signal, callers = [] }) {
-  for (let isLast = !isRepeatable; ; isLast = true) {
-    const token = await Promise.race([user.tokenFor(callers), abortOf(signal)]);
-    const { changes } = user;
-    const response = await attempt(token);
-    if (response.status === 401) user.refused = token;
-    // The caller of a write must learn its outcome, but the answer to a read must not reach the next user.
-    if (!isWrite) await user.check();
-    const isOutdated = !isWrite && user.changes !== changes;
-    if (!isOutdated && (response.status !== 401 || isLast)) return response;
-    await response.body?.cancel();
-    if (isOutdated) throw userChanged();
   }
 }
 

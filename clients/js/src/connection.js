@@ -10,8 +10,7 @@ import { Streams } from "./streams.js";
 /**
  * @typedef {object} ConnectOptions
  * @property {import("./bearer.js").Token} [token]
- * @property {boolean} [presentUser] Calls the function `token` for each request, and acts as the user who is signed in at that time.
- *   When the user changes, streams reopen, and the unsent writes of the former user fail with `user_changed`.
+ * @property {boolean} [presentUser] Has no effect.
  * @property {number} [timeoutMs] The wait for one answer. The default is 60 s.
  * @property {number} [retryMs] The time for which a request is retried, up to 45 s. The default is 15 s.
  * @property {number} [answerBytesMax] The largest JSON answer or event. The default is 256 MiB.
@@ -44,9 +43,9 @@ export class Connection {
     return new DocumentStore(this.#nodes, this.#streams, ...storeOf(address), this.#order);
   }
 
-  /** With `presentUser`, call it after a sign-in or a sign-out. Views then change at once, instead of within a second. */
+  /** If `token` is a function, call this after a sign-in or a sign-out. Views then change at once, instead of within a second. */
   async checkUser() {
-    await this.#nodes.user?.caller();
+    await this.#nodes.user?.ask().catch(() => {});
   }
 
   /**

@@ -7,6 +7,7 @@ import { Claim, delayRelease } from "./lock.js";
 import { checkSlashes, checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
 import { isPattern, namesAttributes, pathOf, segmentOf } from "./paths.js";
+import { Caller } from "./present-user.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { RowFiles, mayHaveRowFiles } from "./row-files.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
@@ -121,8 +122,13 @@ export class DocumentStore {
    * @param {Query & ReadOptions} [options]
    * @returns {Promise<Found<Stated<T>>>}
    */
-  async query(pattern, { signal, ...query } = {}) {
-    const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal });
+  async query(pattern, options = {}) {
+    return this.#query(pattern, options);
+  }
+
+  /** @type {(pattern: string, options: Query & ReadOptions, callers?: Caller[]) => Promise<Found>} */
+  async #query(pattern, { signal, ...query }, callers) {
+    const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal, callers });
     return foundOf(json, revision, { ...query, pattern });
   }
 
@@ -135,8 +141,9 @@ export class DocumentStore {
    * @returns {AsyncGenerator<Found<Stated<T>>["rows"][number], void>}
    */
   async *queryAll(pattern, { after, limit, ...options } = {}) {
+    const callers = this.#callers();
     do {
-      const found = await this.query(pattern, { ...options, after, limit: limit || ROWS });
+      const found = await this.#query(pattern, { ...options, after, limit: limit || ROWS }, callers);
       yield* found.rows;
       after = found.after;
     } while (after);
@@ -531,9 +538,9 @@ export class DocumentStore {
     }
   }
 
-  /** Binds a write to the present user, before it waits. `undefined`: the connection lacks the option `presentUser`. */
+  /** Binds an operation to the present user, before it waits. `undefined`: the token is fixed. */
   #callers() {
-    return this.#nodes.user && [this.#nodes.user.caller()];
+    return this.#nodes.user && [new Caller(this.#nodes.user)];
   }
 
   /**

@@ -35,8 +35,7 @@ const SIZE_REFUSALS = {
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
- * @property {number} [doubtedIn] The epoch of the token with which an earlier attempt may have acted.
- * @property {(import("./present-user.js").Caller | undefined)[]} [callers] The request is sent only as the user of these calls.
+ * @property {import("./present-user.js").Caller[]} [callers] The operations in the request. It is sent only with their token.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
@@ -60,14 +59,9 @@ export class Http {
     }
     this.#prefix = pathname.replace(/\/$/, "");
     this.#bearer = bearer;
-    this.user = bearer.user;
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
     this.hasTls = protocol === "https:";
-  }
-
-  get tokenEpoch() {
-    return this.#bearer.epoch;
   }
 
   /**
@@ -111,7 +105,7 @@ export class Http {
   }
 
   /** @type {<T>(path: string, request: Request, isLean: boolean, read: (response: Reply) => T | Promise<T>) => Promise<T>} */
-  async #send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, doubtedIn, callers, msMax = Infinity, isWrite = method !== "GET" }, isLean, read) {
+  async #send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, callers, msMax = Infinity, isWrite = method !== "GET" }, isLean, read) {
     signal?.throwIfAborted();
     const url = this.#prefix + withQuery(path, query);
     const all = { ...headers };
@@ -136,7 +130,7 @@ export class Http {
           : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...FETCH_OPTIONS }));
         mayHaveActed &&= answer.status !== 401;
         return answer;
-      }, { isRepeatable, isWrite, signal: stop.signal, epoch: doubtedIn, callers });
+      }, { isRepeatable, isWrite, signal: stop.signal, callers });
       if (response.status === 404) notesOf(response);
       if (!response.ok) throw await refusalOf(response, isWrite);
       return await read(response);

@@ -7,6 +7,7 @@ import { DhlrsError } from "./errors.js";
 import { Http, outcomeUnknown } from "./http.js";
 import { parseJson } from "./json.js";
 import { Keys } from "./keys.js";
+import { Caller } from "./present-user.js";
 import { parseTyped } from "./values.js";
 
 /** @import { ConnectOptions } from "./connection.js" */
@@ -98,6 +99,7 @@ export class Nodes {
 
   /** @type {<T>(request: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
   #repeat(request, store, send) {
+    if (this.user && !request.callers) request = { ...request, callers: [new Caller(this.user)] };
     if (!request.method) return this.#attempts(request, request, store, send);
     const series = this.#keys.take(Date.now());
     const headers = { Accept: WITH_DETAILS, "Idempotency-Key": series.prefix + series.number, ...request.headers };
@@ -116,7 +118,6 @@ export class Nodes {
     const deadline = beganAtMs + (isStream ? 0 : retryMs);
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;
-    let epoch = this.present.tokenEpoch;
     // A refusal leaves no key. So an attempt that was given up could act after its retry was refused.
     const isPlain = isQuick && typeof request.body !== "object" && !Object.keys(request.headers ?? {}).some((name) => name.startsWith("If-"));
     const leader = store && isPlain && !request.query?.acquire && retryMs > SHORTCUT_MS ? this.#leaders.get(store) : undefined;
@@ -134,15 +135,13 @@ export class Nodes {
     }
     for (let failures = 0; ; failures++) {
       const http = this.present;
-      if (isInDoubt) keyed.doubtedIn = epoch;
-      else epoch = http.tokenEpoch;
       try {
         if (store && !request.method && this.#probes && Date.now() + ATTEMPT_MS + PROBE_MS < deadline) return await read(http, request, send);
         return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { msMax: ATTEMPT_MS, ...keyed } : keyed);
       } catch (error) {
         if (!(error instanceof DhlrsError)) throw error;
         isInDoubt ||= error.kind === "outcome_unknown";
-        if (mayPass(error)) {
+        if (mayPass(error) && !request.callers?.[0].failure) {
           this.leave(http);
           await backOff(failures, BACKOFF, request.signal);
           if (Date.now() < deadline && !request.signal?.aborted) continue;
@@ -164,7 +163,7 @@ async function read(http, request, send) {
     return await send(http, { msMax: ATTEMPT_MS, ...request });
   } catch (error) {
     if (!isSilence(error)) throw error;
-    const probe = http.json("/healthz", { msMax: PROBE_MS, signal: request.signal });
+    const probe = http.json("/healthz", { msMax: PROBE_MS, signal: request.signal, callers: request.callers });
     if (await probe.then(() => false, isSilence)) throw error;
     return send(http, request);
   }

@@ -73,14 +73,15 @@ test("a program's own dispatcher gets each call", async (t) => {
 
 test("a write in doubt is not retried with another access token", async (t) => {
   for (const paths of [["a"], ["a", "b"]]) {
-    const tokens = ["old", "new"];
+    let token = "old";
     const writes = [];
     const url = await mockServer(t, ({ headers }, response) => {
       if (headers["content-length"] === "2") response.end("[]");
       else if (writes.push(headers.authorization) === 1) response.destroy();
       else response.writeHead(401).end();
+      if (writes.length > 0) token = "new";
     });
-    const store = connect(url, { token: () => tokens.shift() }).store("main");
+    const store = connect(url, { token: () => token }).store("main");
     await Promise.all(paths.map((path) => assert.rejects(store.add(path, 1), { kind: "outcome_unknown" })));
     assert.deepEqual(new Set(writes), new Set(["Bearer old"]));
   }

@@ -23,28 +23,50 @@ function tokenOf(sub, seconds = 600) {
   return `${signed}.${createHmac("sha256", SECRET).update(signed).digest("base64url")}`;
 }
 
-test("concurrent writes share the renewal of a token, and each acts once", async () => {
-  let calls = 0;
-  const store = connect(node.url, { token: async () => tokenOf("ida", calls++ === 0 ? -5 : 600) }).store("main");
+test("concurrent writes get a new token after a refusal, and each acts once", async () => {
+  let cached = tokenOf("ida", -5);
+  const store = connect(node.url, { token: async (refused) => (refused === cached ? (cached = tokenOf("ida")) : cached) }).store("main");
   await Promise.all(Array.from({ length: 12 }, () => store.add("ida.goals", 1)));
-  assert.deepEqual([await store.get("ida.goals"), calls], [12, 2]);
-  await store.attach("ida.photo", new Blob(["a portrait"]).stream());
-  assert.equal(calls, 3);
+  assert.equal(await store.get("ida.goals"), 12);
+});
+
+test("an operation asks once and keeps its token, even if each token is new", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const sent = [];
+  const url = await mockServer(t, ({ url, method, headers }, response) => {
+    if (url.includes("batches")) return response.writeHead(404).end();
+    sent.push(`${url.at(-1)} ${headers.authorization}`);
+    if (sent.length === 1) response.destroy();
+    else response.end(method === "GET" ? "1" : '{"incarnation":"a","revision":1}');
+  });
+  let calls = 0;
+  const store = connect(url, { token: () => `ticket${++calls}` }).store("main");
+  await Promise.all([store.set("a", 1), store.set("a", 2), store.set("b", 1), store.get("c")]);
+  assert.deepEqual(new Set(sent), new Set(["a Bearer ticket1", "a Bearer ticket2", "b Bearer ticket3", "c Bearer ticket4"]));
+  assert.equal(calls, 4);
+});
+
+test("a watch fails if each call of the function gives another opaque token", async (t) => {
+  const url = await mockServer(t, (_, response) => response.writeHead(200, { "Content-Type": "text/event-stream" }).write("event: state 0\ndata: 1\n\n"));
+  let calls = 0;
+  await assert.rejects(connect(url, { token: () => `ticket${++calls}` }).store("main").watch("a").next(), { kind: "user_changed", message: /caches/ });
 });
 
 test("a watch outlives its token and an outage of the login, and misses nothing", async () => {
   const writer = connect(node.url, { token: tokenOf("jon") }).store("main");
   let isWatching = false;
+  let isLost = false;
   let laps = 0;
   async function token() {
     if (!isWatching) return tokenOf("jon", 2);
+    if (!isLost || laps === 3) return tokenOf("jon");
     await writer.set("jon.laps", ++laps);
     if (laps < 3) throw new Error("the login is down");
     return tokenOf("jon");
   }
   await writer.set("jon.laps", 0);
   const seen = [];
-  for await (const { kind, value } of connect(node.url, { token }).store("main").watch("jon.laps")) {
+  for await (const { kind, value } of connect(node.url, { token }).store("main").watch("jon.laps", { onConnection: (error) => (isLost ||= Boolean(error)) })) {
     isWatching = true;
     seen.push([kind, value]);
     if (value === 3) break;
@@ -54,12 +76,12 @@ test("a watch outlives its token and an outage of the login, and misses nothing"
 
 /** A connection of the user `session.user`. */
 function asPresentUser(user, url = node.url) {
-  const session = { user };
-  session.connection = connect(url, { token: async () => session.user && tokenOf(session.user), presentUser: true });
+  const session = { user, signIn: (next) => ((session.user = next), session.connection.checkUser()) };
+  session.connection = connect(url, { token: async () => session.user && tokenOf(session.user) });
   return [session.connection.store("main"), session];
 }
 
-test("with presentUser, each request is sent as the user who is signed in", async () => {
+test("each request is sent as the user who is signed in", async () => {
   const [store, session] = asPresentUser("lea");
   await store.set("lea.club", "north");
   session.user = null;
@@ -67,13 +89,13 @@ test("with presentUser, each request is sent as the user who is signed in", asyn
   session.user = "max";
   await assert.rejects(store.get("lea.club"), { kind: "denied" });
   await store.set("max.club", "east");
-  assert.throws(() => connect(node.url, { token: "fixed", presentUser: true }), /must be a function/);
+  assert.equal(await connect(node.url, { token: tokenOf("max"), presentUser: true }).store("main").get("max.club"), "east");
 });
 
-test("with presentUser, the function learns that a node has refused its cached token", async () => {
+test("the function learns that a node has refused its cached token", async () => {
   let cached = `${tokenOf("lea")}x`;
   const token = (refused) => (refused === cached ? (cached = tokenOf("lea")) : cached);
-  await connect(node.url, { token, presentUser: true }).store("main").set("lea.club", "west");
+  await connect(node.url, { token }).store("main").set("lea.club", "west");
 });
 
 test("no waiting write is sent as the next user, also in a batch with that user's writes", async () => {
@@ -84,13 +106,24 @@ test("no waiting write is sent as the next user, also in a batch with that user'
   const next = [store.set(path("d"), 1), store.set(path("a"), 3)];
   await Promise.all([...former.map((write) => assert.rejects(write, { kind: "user_changed" })), ...next]);
   assert.deepEqual(await store.get("lobby.round"), { a: 3, d: 1 });
-  await assert.rejects(store.update(path("a"), () => (session.user = "lea")), { kind: "user_changed" });
+  await assert.rejects(store.update(path("a"), () => session.signIn("lea").then(() => 4)), { kind: "user_changed" });
+});
+
+test("the pages of a query stay with their user", async () => {
+  const [store, session] = asPresentUser("lea");
+  await store.set("lobby.teams", { red: { size: 5 }, blue: { size: 6 } });
+  const rows = store.queryAll("lobby.teams.*", { limit: 1 });
+  await rows.next();
+  await session.signIn("max");
+  await assert.rejects(rows.next(), { kind: "user_changed" });
 });
 
 test("neither a retry nor an answer passes to the next user", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   let requests = 0;
   const url = await mockServer(t, ({ method }, response) => {
     session.user = `user${++requests}`;
+    t.mock.timers.tick(1_000);
     if (method === "GET") response.end('"private"');
     else response.destroy();
   });
@@ -135,14 +168,12 @@ test("views and listeners drop the value of the former user, and recover from a 
 });
 
 test("a watch waits for the renewal of an expired token, but ends at another refusal", async () => {
-  for (const presentUser of [true, false]) {
-    let seconds = -5;
-    const watch = (token, options) => connect(node.url, { token, presentUser }).store("main").watch("ned", options);
-    const late = watch(() => tokenOf("ned", seconds), { onConnection: () => (seconds = 600) });
-    assert.equal((await late.next()).value.kind, "state");
-    await late.return();
-    await assert.rejects(watch(() => `${tokenOf("ned")}x`).next(), { kind: "no_token" });
-  }
+  let seconds = -5;
+  const watch = (token, options) => connect(node.url, { token }).store("main").watch("ned", options);
+  const late = watch(() => tokenOf("ned", seconds), { onConnection: () => (seconds = 600) });
+  assert.equal((await late.next()).value.kind, "state");
+  await late.return();
+  await assert.rejects(watch(() => `${tokenOf("ned")}x`).next(), { kind: "no_token" });
   await assert.rejects(connect(node.url, { token: tokenOf("ned", -5) }).store("main").watch("ned").next(), { kind: "no_token" });
 });
 

@@ -7,7 +7,7 @@ export class Connection {
     constructor(nodes: Nodes);
     /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */
     store(address: string): DocumentStore;
-    /** With `presentUser`, call it after a sign-in or a sign-out. Views then change at once, instead of within a second. */
+    /** If `token` is a function, call this after a sign-in or a sign-out. Views then change at once, instead of within a second. */
     checkUser(): Promise<void>;
     /**
      * The stores that the node reaches, and the nodes that have not answered.
@@ -26,8 +26,7 @@ export class Connection {
 export type ConnectOptions = {
     token?: import("./bearer.js").Token | undefined;
     /**
-     * Calls the function `token` for each request, and acts as the user who is signed in at that time.
-     * When the user changes, streams reopen, and the unsent writes of the former user fail with `user_changed`.
+     * Has no effect.
      */
     presentUser?: boolean | undefined;
     /**

@@ -66,7 +66,7 @@ export class DocumentStore {
      * @param {Query & ReadOptions} [options]
      * @returns {Promise<Found<Stated<T>>>}
      */
-    query<T = any>(pattern: string, { signal, ...query }?: Query & ReadOptions): Promise<Found<Stated<T>>>;
+    query<T = any>(pattern: string, options?: Query & ReadOptions): Promise<Found<Stated<T>>>;
     /**
      * Each row of a query, however many match. It reads them in pages, each at one revision.
      *

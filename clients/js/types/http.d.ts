@@ -34,8 +34,7 @@ export const REPEATED_CHARACTERS_MAX: number;
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
- * @property {number} [doubtedIn] The epoch of the token with which an earlier attempt may have acted.
- * @property {(import("./present-user.js").Caller | undefined)[]} [callers] The request is sent only as the user of these calls.
+ * @property {import("./present-user.js").Caller[]} [callers] The operations in the request. It is sent only with their token.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 /** The URL, the token and the limits that all requests to one node share. */
@@ -49,10 +48,8 @@ export class Http {
         timeoutMs?: number;
         answerBytesMax?: number;
     }, bearer: import("./bearer.js").Bearer);
-    user: import("./present-user.js").PresentUser | undefined;
     answerBytesMax: number;
     hasTls: boolean;
-    get tokenEpoch(): number;
     /**
      * Whether another attempt to open a stream would fail in the same way.
      *
@@ -114,13 +111,9 @@ export type Request = {
      */
     isInTurn?: boolean | undefined;
     /**
-     * The epoch of the token with which an earlier attempt may have acted.
+     * The operations in the request. It is sent only with their token.
      */
-    doubtedIn?: number | undefined;
-    /**
-     * The request is sent only as the user of these calls.
-     */
-    callers?: (import("./present-user.js").Caller | undefined)[] | undefined;
+    callers?: import("./present-user.js").Caller[] | undefined;
     /**
      * Only `signal` ends the request.
      */

@@ -24,7 +24,7 @@ import { connect } from "dhlrs";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 
-const store = (self.store = connect("/db", { token: async () => self.token, presentUser: true, retryMs: 45_000 }).store("main"));
+const store = (self.store = connect("/db", { token: async () => self.token, retryMs: 45_000 }).store("main"));
 const Diary = ({ user }) => <output>{useValue(store, ["users", user, "diary"])}</output>;
 const root = createRoot(document.querySelector("main"));
 // The field of the shared desk stays mounted, whoever is signed in.

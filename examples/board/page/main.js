@@ -29,7 +29,7 @@ tabs.onmessage = (/** @type {{ data: unknown }} */ { data }) => data !== (me?.na
 tabs.postMessage(me?.name ?? null);
 
 if (me) {
-  const store = connect(me.nodeUrl, { token: cachedToken(), presentUser: true, retryMs: 45_000 }).store("main");
+  const store = connect(me.nodeUrl, { token: cachedToken(), retryMs: 45_000 }).store("main");
   $("#account").hidden = false;
   $("#account span").textContent = me.name;
   if (owner && board) showBoard(store, pathOf(["boards", owner, board]), me.name);
@@ -39,7 +39,7 @@ if (me) {
   if (wrong !== undefined) $("#problem").textContent = "This name has another password.";
 }
 
-/** The client asks for the token at each request, so the page keeps it for a while, as a sign-in library does. */
+/** The client asks for the token at each operation, so the page keeps it for a while, as a sign-in library does. */
 function cachedToken() {
   /** @type {Promise<string | null>} */
   let token;

@@ -12,13 +12,12 @@ from typing import Any, Concatenate, ParamSpec, TypeVar, final
 
 from . import _following, _reads, _writes
 from ._async_driver import LINGER_S_MAX, AsyncDriver
-from ._bearer import AsyncToken
+from ._bearer import AsyncToken, PendingCaller
 from ._errors import Error
 from ._local import PerLoop
 from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
-from ._present_user import Caller, PresentUser
 from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
@@ -43,7 +42,7 @@ def connect_async(
     A write waits for the earlier writes whose paths overlap its own. A write that is cancelled may
     have been applied.
     """
-    return AsyncConnection(Nodes(urls, token, timeout_s, retry_s, tls, present_user))
+    return AsyncConnection(Nodes(urls, token, timeout_s, retry_s, tls))
 
 
 @final
@@ -53,7 +52,7 @@ class AsyncConnection:
     def __init__(self, nodes: Nodes) -> None:
         self._driver = PerLoop(lambda: AsyncDriver(nodes))
         self._streams = PerLoop(lambda: Streams(nodes))
-        self._user = PresentUser.of(nodes.settings)
+        self._user = nodes.user
 
     def store(self, address: str) -> "AsyncDocumentStore":
         return AsyncDocumentStore(self, Address(address))
@@ -95,7 +94,7 @@ def _writing(
     async def write(
         self: "AsyncDocumentStore",
         call: int,
-        caller: Caller | None,
+        caller: PendingCaller | None,
         /,
         *args: P.args,
         **kwargs: P.kwargs,
@@ -156,8 +155,10 @@ class AsyncDocumentStore:
 
     async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record, None]:
         page: dict[str, Any] | None = _reads.first_page(query)
+        driver = self._driver.get()
+        caller = await driver.caller()
         while page is not None:
-            found = await self.query(pattern, **page)
+            found = await driver.run(_reads.query(self._address, pattern, **page), caller)
             for row in found.rows:
                 yield row
             page = {**page, "after": found.after} if found.after else None
@@ -168,18 +169,18 @@ class AsyncDocumentStore:
     ) -> AsyncGenerator[Lock, None]:
         driver = self._driver.get()
         claim = Claim(self._address, path, ttl_s)
-        callers = await driver.callers()
+        caller = await driver.caller()
         try:
-            lock = await driver.run_lingering(claim.take(wait, wait_s), callers)
+            lock = await driver.run_lingering(claim.take(wait, wait_s), caller)
         except asyncio.CancelledError:
             with contextlib.suppress(Error, asyncio.TimeoutError):
-                await asyncio.wait_for(driver.run(claim.abandon(), callers), LINGER_S_MAX)
+                await asyncio.wait_for(driver.run(claim.abandon(), caller), LINGER_S_MAX)
             raise
 
         async def renew() -> None:
             while lock.is_held:
                 await asyncio.sleep(claim.renewal_s)
-                await driver.run(claim.renew(lock), callers)
+                await driver.run(claim.renew(lock), caller)
 
         async def finish_writes() -> None:
             if claim.is_own:
@@ -202,7 +203,7 @@ class AsyncDocumentStore:
                 renewing.cancel()
                 # A worker that catches `Error` would outlive its cancellation.
                 with contextlib.suppress(Error) if is_cancelled else contextlib.nullcontext():
-                    await driver.run_lingering(claim.release(lock), callers)
+                    await driver.run_lingering(claim.release(lock), caller)
 
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
         return _following.follow(self._streams, self._address, path, query)

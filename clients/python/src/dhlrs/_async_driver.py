@@ -10,13 +10,13 @@ import httpx
 from . import _protocol
 from ._async_sockets import AsyncSockets
 from ._batches import Batches
+from ._bearer import Caller, PendingCaller
 from ._direct import Direct
 from ._errors import Error
 from ._nodes import Nodes
 from ._order import Order, Turn, let_tasks_start
 from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
-from ._present_user import Caller, PresentUser
 from ._protocol import LANES, Answer, Pause, Plan, Request
 from ._scopes import scope_of
 
@@ -36,39 +36,39 @@ class AsyncDriver:
         self._sockets = AsyncSockets()
         self._batches = Batches(self._send, settings["timeout"].read)
         self._nodes = nodes
-        self._user = PresentUser.of(settings)
+        self._user = nodes.user
         self._slots = {lane: asyncio.Semaphore(REQUESTS_MAX) for lane in LANES}
         self._order = Order()
         self._write_ends: dict[asyncio.Event, object] = {}
         """The end of each write, and the holder of the lock that is its condition, or `None`."""
 
-    async def callers(self) -> tuple[str, ...]:
-        """The present user. Empty: the client lacks the option `present_user`."""
-        return (await self._user.caller_soon()(),) if self._user else ()
+    async def caller(self) -> Caller | None:
+        """Binds an operation to the present user. `None`: the token is fixed."""
+        return await self._user.caller_soon()() if self._user else None
 
-    async def run(self, plan: Plan[T], callers: tuple[str, ...] = ()) -> T:
-        callers = callers or await self.callers()
-        return await _drive(plan, lambda request: self._request(request, callers))
+    async def run(self, plan: Plan[T], caller: Caller | None = None) -> T:
+        caller = caller or await self.caller()
+        return await _drive(plan, lambda request: self._request(request, caller))
 
-    async def run_lingering(self, plan: Plan[T], callers: tuple[str, ...]) -> T:
+    async def run_lingering(self, plan: Plan[T], caller: Caller | None) -> T:
         """Runs a plan whose request in flight gets some time to end after a cancellation."""
-        return await _drive(plan, lambda request: self._lingering_request(request, callers))
+        return await _drive(plan, lambda request: self._lingering_request(request, caller))
 
-    async def write(self, call: int, store: Address, plan: Plan[T], caller: Caller | None) -> T:
+    async def write(
+        self, call: int, store: Address, plan: Plan[T], pending: PendingCaller | None
+    ) -> T:
         """Runs a plan in its turn. Its value is encoded before the wait."""
         first = cast(Request, next(plan))
         turn = Turn(call, scope_of(store, first))
         end = asyncio.Event()
         self._write_ends[end] = first.options.get("lock")
-        # The write must take its place in the order before it waits for the user's name.
-        naming = asyncio.ensure_future(caller()) if caller else None
+        # The write must take its place in the order before it waits for its token.
+        self._order.arrive(turn)
         try:
+            caller = await pending() if pending else None
             await self._order.wait(turn)
-            callers = (await naming,) if naming else ()
-            return await _drive(plan, lambda request: self._request(request, callers), first)
+            return await _drive(plan, lambda request: self._request(request, caller), first)
         finally:
-            if naming:
-                naming.cancel()
             self._order.leave(turn)
             del self._write_ends[end]
             end.set()
@@ -89,8 +89,8 @@ class AsyncDriver:
                 await http.aclose()
             await self._sockets.aclose()
 
-    async def _lingering_request(self, request: Request, callers: tuple[str, ...]) -> Answer:
-        task = asyncio.create_task(self._request(request, callers))
+    async def _lingering_request(self, request: Request, caller: Caller | None) -> Answer:
+        task = asyncio.create_task(self._request(request, caller))
         try:
             return await asyncio.shield(task)
         except asyncio.CancelledError:
@@ -98,20 +98,43 @@ class AsyncDriver:
                 await asyncio.wait_for(task, LINGER_S_MAX)
             raise
 
-    async def _request(self, request: Request, callers: tuple[str, ...]) -> Answer:
-        request.callers = callers
+    async def _request(self, request: Request, caller: Caller | None) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
         async with self._slots[request.lane]:
-            return await _drive(self._nodes.repeat(request), self._batches.execute)
+            return await _drive(self._nodes.repeat(request), lambda one: self._attempt(one, caller))
+
+    async def _attempt(self, request: Request, caller: Caller | None) -> Answer:
+        """If the node refuses a token of the function, it sends a new one of the same user."""
+        if not (caller and self._user):
+            return await self._batches.execute(request)
+        is_last = not request.is_repeatable
+        while True:
+            if caller.must_ask:
+                caller.confirm(await self._user.ask_in_loop())
+            request.token = caller.token
+            try:
+                answer = await self._batches.execute(request)
+                break
+            except Error as error:
+                if error.status == httpx.codes.UNAUTHORIZED:
+                    caller.note_refusal()
+                if (
+                    is_last
+                    or error.status != httpx.codes.UNAUTHORIZED
+                    or error.kind == "outcome_unknown"
+                ):
+                    raise
+                is_last = True
+        # The caller of a write must learn its outcome, but a read must not reach the next user.
+        if not request.is_write and caller.must_ask:
+            caller.confirm(await self._user.ask_in_loop())
+        return answer
 
     async def _send(self, request: Request) -> Answer:
-        exchange = self._direct.prepare(request)
-        if exchange and (
-            answer := self._direct.answer(exchange, await self._sockets.send(exchange))
-        ):
-            return answer
+        if exchange := self._direct.prepare(request):
+            return self._direct.answer(exchange, await self._sockets.send(exchange))
         with self._pool.lend() as http:
-            return await _execute(http, request, was_refused=exchange is not None)
+            return await _execute(http, request)
 
 
 async def _drive(
@@ -135,11 +158,9 @@ async def _drive(
         return result
 
 
-async def _execute(http: httpx.AsyncClient, step: Request, *, was_refused: bool) -> Answer:
+async def _execute(http: httpx.AsyncClient, step: Request) -> Answer:
     body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    async with opened(
-        http, step, content=body, extensions=step.extensions(was_refused)
-    ) as response:
+    async with opened(http, step, content=body) as response:
         if step.into is None or not response.is_success:
             await response.aread()
             return _protocol.answer_of(step, response)

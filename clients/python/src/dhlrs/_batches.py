@@ -55,8 +55,8 @@ class _Alone(enum.Enum):
 
 
 _Call: TypeAlias = tuple[Request, bytes, asyncio.Future[Answer | Exception | _Alone]]
-_Kind: TypeAlias = tuple[str, str, bool, float | None]
-"""The node, the store, whether the calls write, and their timeout."""
+_Kind: TypeAlias = tuple[str, str, bool, float | None, str | None]
+"""The node, the store, whether the calls write, their timeout, and their token."""
 
 
 @dataclass
@@ -103,7 +103,6 @@ class Batches:
             return outcome
         if isinstance(outcome, Exception):
             raise outcome
-        request.is_in_doubt |= outcome is _Alone.IN_DOUBT
         try:
             return await self._send(request)
         except Error as error:
@@ -120,7 +119,7 @@ class Batches:
             or len(text) > _CALL_BYTES_MAX
         ):
             return None
-        kind = (request.node, url[1], request.method != "GET", request.timeout_s)
+        kind = (request.node, url[1], request.method != "GET", request.timeout_s, request.token)
         batch = self._open.get(kind)
         if (
             not batch
@@ -178,12 +177,12 @@ class Batches:
 
     async def _probe(self, kind: _Kind) -> bool:
         """Some refusals of a proxy look like a lost answer, so an empty batch goes first."""
-        node, store, _, timeout_s = kind
+        node, store, _, timeout_s, token = kind
         route = self._routes[node]
         began_s = time.monotonic()
         try:
             await self._post(
-                (node, store, False, min(timeout_s or self._probe_s, self._probe_s)), []
+                (node, store, False, min(timeout_s or self._probe_s, self._probe_s), token), []
             )
             route.is_proven = True
         except Error:
@@ -192,7 +191,7 @@ class Batches:
         return route.is_proven
 
     async def _post(self, kind: _Kind, calls: list[_Call]) -> list[Answer | Error | _Alone]:
-        node, store, is_write, timeout_s = kind
+        node, store, is_write, timeout_s, token = kind
         request = Request(
             "POST",
             f"/v2/batches/{store}",
@@ -201,7 +200,7 @@ class Batches:
             timeout_s=timeout_s,
             node=node,
             only_reads=not is_write,
-            callers=tuple(caller for own, _, _ in calls for caller in own.callers),
+            token=token,
         )
         answer = await self._send(request)
         try:
@@ -216,7 +215,7 @@ def _text_of(url: str, request: Request) -> bytes | None:
     if request.method == "GET":
         return None if "?" in url else b'{"url":"%b"}' % url.encode()
     headers = request.headers
-    if "Idempotency-Key" not in headers or request.is_in_doubt:
+    if "Idempotency-Key" not in headers:
         return None
     text = f'{{"method":"{request.method}","url":"{url}","key":"{headers["Idempotency-Key"]}"'
     for header, name in _CONDITIONS.items():

@@ -1,32 +1,28 @@
-"""The token that a client sends: a fixed one, or the last result of a function."""
+"""The token that a client sends: a fixed one, or the result of a function."""
 
 import asyncio
+import base64
 import contextlib
 import inspect
+import json
 import re
+import sys
 import threading
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
-from dataclasses import dataclass
-from typing import TypeAlias
-
-import httpx
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, NamedTuple, TypeAlias
 
 from ._errors import Error
-from ._local import PerLoop, PerProcess
+from ._local import PerProcess
 
 Token: TypeAlias = str | Callable[[], str | None] | None
 AsyncToken: TypeAlias = Token | Callable[[], Awaitable[str | None]]
+PendingCaller: TypeAlias = Callable[[], Awaitable["Caller"]]
 
 REPEATED_BYTES_MAX = 16 << 10
 """A node refuses a token before it reads the body, so the sender of a large one sees no answer."""
-WAS_REFUSED = "dhlrs.was_refused"
-"""The extension of a request that has had its first attempt without httpx."""
-DOUBTED_IN = "dhlrs.doubted_in"
-"""The extension with the epoch of the token with which an earlier attempt may have acted."""
-_EXPIRED_S_MAX = 15.0
-"""Without `present_user`, the time for which streams wait for a new token after an expiry."""
-_JWT = re.compile(r" ey[\w-]+\.ey[\w-]+\..*")
+POLL_S = 1.0
+"""The time for which a result of the function counts as the present user."""
 
 
 def headers_of(token: object) -> dict[str, str]:
@@ -38,121 +34,150 @@ def headers_of(token: object) -> dict[str, str]:
     return {"Authorization": f"Bearer {token}"}
 
 
-@dataclass
-class Supplied:
-    headers: dict[str, str]
-    is_stale: bool = False
-    epoch: int = 0
-    """Rises when idempotency keys get another owner. A renewed JWT keeps its user."""
+class Supplied(NamedTuple):
+    """One result of the function."""
 
-    def sign(self, request: httpx.Request) -> httpx.Request:
-        if request.extensions.get(DOUBTED_IN) not in (None, self.epoch):
-            raise Error(
-                "no_token",
-                "the token has changed, so the request is not retried: it could be applied twice",
-                None,
-                401,
-            )
-        request.headers.pop("Authorization", None)
-        request.headers.update(self.headers)
-        return request
+    user: str
+    """The issuer and the subject of a JWT, an opaque token itself, or empty without a token."""
+    token: str | None
 
 
-class Renewal(httpx.Auth):
-    """Retries a request with a new token if the node has refused the last one."""
+class PresentUser:
+    """Calls the function. Operations share no call, because the user can change between any two."""
 
-    def __init__(self, supply: Callable[[], object]) -> None:
+    def __init__(self, supply: Callable[..., object]) -> None:
+        self.last: str | None = None
+        """The user of the last token. `None`: the function has not returned yet."""
+        self.refused: str | None = None
+        """A token that a node has refused. The next call of the function gets it."""
         self._supply = supply
-        self.last = Supplied({}, is_stale=True)
-        self._owner: str | None = None
-        # Concurrent requests share one call.
-        self._thread_lock = PerProcess(threading.Lock)
-        self._task_lock = PerLoop(asyncio.Lock)
-        self._expired_s: float | None = None
-        """The monotonic time at which a node first refused a stream's token as expired.
+        self._lock = PerProcess(threading.Lock)
 
-        `None`: it has accepted a token since.
-        """
+    def caller(self) -> "Caller":
+        return Caller(self, self.last, self.ask())
 
-    def retries_stream(self, error: Error) -> bool:
-        """On a device whose clock is behind, a sign-in library renews its token late."""
-        if not is_expiry(error):
-            return False
-        self._expired_s = self._expired_s or time.monotonic()
-        return time.monotonic() < self._expired_s + _EXPIRED_S_MAX
+    def caller_soon(self) -> PendingCaller:
+        """`caller` for asyncio. It calls the function now, because a task starts later."""
+        last, task, result = self.last, None, self._call()
+        with contextlib.suppress(RuntimeError):
+            task = asyncio.current_task()
+        if task and inspect.iscoroutine(result):
+            result = _started(result)
 
-    def sync_auth_flow(
-        self, request: httpx.Request
-    ) -> Generator[httpx.Request, httpx.Response, None]:
-        for _ in self._attempts(request):
-            token = self._renewed()
-            if (yield token.sign(request)).status_code != httpx.codes.UNAUTHORIZED:
-                self._expired_s = None
-                return
-            token.is_stale = True
+        async def finish() -> Caller:
+            is_late = inspect.iscoroutine(result) and asyncio.current_task() is not task
+            answer = await self._awaited(result)
+            # The function has run only now, and another user may have signed in since the call.
+            if is_late and isinstance(answer, Supplied) and last not in (None, answer.user):
+                raise user_changed()
+            return Caller(self, last, answer)
 
-    async def async_auth_flow(
-        self, request: httpx.Request
-    ) -> AsyncGenerator[httpx.Request, httpx.Response]:
-        for _ in self._attempts(request):
-            async with self._task_lock.get():
-                if self.last.is_stale:
-                    self._replace(await self._call_in_loop())
-                token = self.last
-            if (yield token.sign(request)).status_code != httpx.codes.UNAUTHORIZED:
-                self._expired_s = None
-                return
-            token.is_stale = True
+        return finish
 
-    def _attempts(self, request: httpx.Request) -> range:
-        """A request that cannot be repeated begins with a new token."""
-        is_whole = isinstance(request.stream, httpx.ByteStream)
-        if is_whole and len(request.content) <= REPEATED_BYTES_MAX:
-            return range(1 if request.extensions.get(WAS_REFUSED) else 2)
-        self.last.is_stale = True
-        return range(1)
+    def ask(self) -> Supplied | Error:
+        result = self._call()
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError("an async function as `token` needs `connect_async`")
+        return self._note(result)
 
-    def _replace(self, token: object) -> None:
-        headers = headers_of(token)
-        owner = _JWT.sub("", headers.get("Authorization", ""))
-        self.last = Supplied(headers, epoch=self.last.epoch + (self._owner not in (None, owner)))
-        self._owner = owner
-
-    def _renewed(self) -> Supplied:
-        with self._thread_lock.get():
-            if self.last.is_stale:
-                self._replace(self._call())
-            return self.last
+    async def ask_in_loop(self) -> Supplied | Error:
+        return await self._awaited(await asyncio.to_thread(self._call))
 
     def _call(self) -> object:
-        with _as_outage():
-            token = self._supply()
-        if inspect.iscoroutine(token):
-            token.close()
-            raise TypeError("an async function as `token` needs `connect_async`")
-        return token
-
-    async def _call_in_loop(self) -> object:
-        def supply() -> object:
-            # The watches of a blocking connection run in a loop, beside its threads.
-            with self._thread_lock.get():
+        """Returns the result of the function, or its exception."""
+        with self._lock.get():
+            refused, self.refused = self.refused, None
+            try:
+                if refused and _takes_refused(self._supply):
+                    return self._supply(refused=refused)
                 return self._supply()
+            except Exception as cause:  # noqa: BLE001 - `_note` reports it
+                return cause
 
-        with _as_outage():
-            token = await asyncio.to_thread(supply)
-            if inspect.isawaitable(token):
-                token = await token
-        return token
+    async def _awaited(self, result: object) -> Supplied | Error:
+        try:
+            result = await result if inspect.isawaitable(result) else result
+        except Exception as cause:  # noqa: BLE001 - `_note` reports it
+            result = cause
+        return self._note(result)
+
+    def _note(self, result: object) -> Supplied | Error:
+        if isinstance(result, Exception):
+            error = Error("unreachable", f"the function `token` has failed: {result!r}")
+            error.__cause__ = result
+            return error
+        token = str(result) if headers_of(result) else None
+        self.last = user = _user_of(token or "")
+        return Supplied(user, token)
 
 
-def is_expiry(error: Error) -> bool:
-    # A node names this cause only in its message.
-    return error.kind == "no_token" and "JWT has expired" in error.message
+class Caller:
+    """One operation, bound to the user who was signed in at its start. No IO."""
+
+    def __init__(self, present: PresentUser, last: str | None, answer: Supplied | Error) -> None:
+        """If the function has failed, `last` is the caller. Without one, this raises."""
+        if isinstance(answer, Supplied):
+            last = answer.user
+        elif last is None:
+            raise answer
+        self._present = present
+        self._user = last
+        self._held = answer if isinstance(answer, Supplied) else None
+        """`None`: the function has failed, or a node has refused its token."""
+        self._asked_s = time.time()
+
+    @property
+    def token(self) -> str | None:
+        return self._held.token if self._held else None
+
+    @property
+    def must_ask(self) -> bool:
+        """Whether the token is old or refused, or a later call has found another user."""
+        is_old = abs(time.time() - self._asked_s) >= POLL_S
+        return not self._held or is_old or not self._may_be(self._present.last)
+
+    def confirm(self, answer: Supplied | Error) -> None:
+        """Takes a later result of the function. Raises unless the operation may go on."""
+        if isinstance(answer, Error):
+            if not self._held:
+                raise answer
+        elif answer.user == self._user:
+            self._held = answer
+        elif not (self._held and self._may_be(answer.user)):
+            raise user_changed()
+        self._asked_s = time.time()
+
+    def note_refusal(self) -> None:
+        self._present.refused, self._held = self.token, None
+
+    def _may_be(self, user: str | None) -> bool:
+        # Another opaque token may be a renewed one, so the operation goes on with its own.
+        return user == self._user or all(one and "\n" not in one for one in (user, self._user))
 
 
-@contextlib.contextmanager
-def _as_outage() -> Iterator[None]:
+def user_changed() -> Error:
+    return Error("user_changed", "the user who made this call is no longer signed in", None, 401)
+
+
+def _takes_refused(supply: Callable[..., object]) -> bool:
     try:
-        yield
-    except Exception as cause:
-        raise Error("unreachable", f"the function `token` has failed: {cause!r}") from cause
+        return "refused" in inspect.signature(supply).parameters
+    except ValueError:
+        # Some built-in functions have no signature.
+        return False
+
+
+def _started(call: Coroutine[Any, Any, object]) -> Awaitable[object]:
+    """Runs a coroutine up to its first wait, if this Python can do that."""
+    if sys.version_info >= (3, 12):
+        return asyncio.Task(call, loop=asyncio.get_running_loop(), eager_start=True)
+    return call
+
+
+def _user_of(token: str) -> str:
+    try:
+        claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
+        return f"{claims['iss']}\n{claims['sub']}"
+    except (ValueError, LookupError, TypeError):
+        return token

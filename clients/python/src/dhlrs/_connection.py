@@ -36,11 +36,10 @@ def connect(
 
     `timeout_s` limits each wait for the network. A request is retried for `retry_s`, at most 45,
     but a write is applied only once. `tls` replaces the default trust in certificates.
-    `token` can be a function. It is called again when a node has refused its last result.
-    With `present_user`, it is called for each request. When its user changes, watches reopen, and
-    the unfinished calls of the former user fail with `user_changed`.
+    `token` can be a function that returns the token of the user who is signed in. Each operation
+    calls it, so it must answer from a cache. `present_user` has no effect.
     """
-    return Connection(Nodes(urls, token, timeout_s, retry_s, tls, present_user))
+    return Connection(Nodes(urls, token, timeout_s, retry_s, tls))
 
 
 @final
@@ -133,8 +132,10 @@ class DocumentStore:
         be missed or returned twice.
         """
         page: dict[str, Any] | None = _reads.first_page(query)
+        driver = self._connection._driver
+        caller = driver.get().caller()
         while page is not None:
-            found = self.query(pattern, **page)
+            found = driver.get().run(_reads.query(self._address, pattern, **page), caller)
             yield from found.rows
             page = {**page, "after": found.after} if found.after else None
 
@@ -151,15 +152,15 @@ class DocumentStore:
         """
         claim, has_ended = Claim(self._address, path, ttl_s), threading.Event()
         driver = self._connection._driver.get()
-        callers = driver.callers()
+        caller = driver.caller()
         try:
-            lock = driver.run(claim.take(wait, wait_s), callers)
+            lock = driver.run(claim.take(wait, wait_s), caller)
         except (KeyboardInterrupt, SystemExit):
-            driver.run(claim.abandon(), callers)
+            driver.run(claim.abandon(), caller)
             raise
 
         def renew() -> None:
-            while not has_ended.wait(claim.renewal_s) and driver.run(claim.renew(lock), callers):
+            while not has_ended.wait(claim.renewal_s) and driver.run(claim.renew(lock), caller):
                 pass
 
         threading.Thread(target=renew, name="dhlrs-lock", daemon=True).start()
@@ -168,7 +169,7 @@ class DocumentStore:
         finally:
             if claim.is_own:
                 has_ended.set()
-                driver.run(claim.release(lock), callers)
+                driver.run(claim.release(lock), caller)
 
     def follow(self, path: Path = "", **query: Any) -> Generator[Any, None, None]:
         """Yields the whole document, `None` while it is missing, now and after each change.

@@ -1,6 +1,6 @@
 """Small requests without httpx, which takes many times as long as a node.
 
-httpx keeps files, streams, proxies, cookies and the renewal of tokens.
+httpx keeps files, streams, proxies and cookies.
 """
 
 import select
@@ -16,7 +16,7 @@ from urllib.request import getproxies
 import httpcore
 import httpx
 
-from ._bearer import REPEATED_BYTES_MAX, Supplied
+from ._bearer import REPEATED_BYTES_MAX, headers_of
 from ._pool import Pool
 from ._protocol import Answer, Reply, Request, answer_of, failure
 
@@ -85,7 +85,6 @@ class Exchange:
     request: Request
     origin: Origin
     message: bytes
-    token: Supplied
     connect_s: float | None
     read_s: float | None
 
@@ -112,8 +111,7 @@ class Direct:
     def __init__(self, settings: dict[str, Any], pool: Pool[Any]) -> None:
         self._settings = settings
         self._pool = pool
-        self._renewal = settings.get("auth")
-        self._token = Supplied(settings.get("headers", {}))
+        self._headers: dict[str, str] = settings.get("headers", {})
         self._origins: dict[str, Origin | None] = {}
         has_proxy = settings["trust_env"] and not getproxies().keys().isdisjoint(
             ["http", "https", "all"]
@@ -123,21 +121,13 @@ class Direct:
     def prepare(self, request: Request) -> Exchange | None:
         """`None`: httpx must send it."""
         body = b"" if request.body is None else request.body
-        token = self._renewal.last if self._renewal else self._token
         if (
             not isinstance(body, bytes)
             or len(body) > REPEATED_BYTES_MAX
             or request.into is not None
         ):
             return None
-        if (
-            not self._is_possible
-            or token.is_stale
-            or (request.is_in_doubt and request.token_epoch != token.epoch)
-            or self._pool.is_closed
-            or self._pool.cookies
-            or is_httpx_hooked()
-        ):
+        if not self._is_possible or self._pool.is_closed or self._pool.cookies or is_httpx_hooked():
             return None
         if request.node not in self._origins:
             self._origins[request.node] = self._origin(request.node)
@@ -146,7 +136,7 @@ class Direct:
         if origin is None or len(target) > REPEATED_BYTES_MAX:
             return None
         head = f"{request.method} {origin.prefix}{target} HTTP/1.1\r\n{origin.headers}"
-        for name, value in (request.headers | token.headers).items():
+        for name, value in (request.headers | self._headers | headers_of(request.token)).items():
             if not (value.isascii() and value.isprintable()):
                 return None
             head += f"{name}: {value}\r\n"
@@ -157,22 +147,17 @@ class Direct:
             request,
             origin,
             head.encode() + body,
-            token,
             own_s or timeout.connect,
             own_s or timeout.read,
         )
 
-    def answer(self, exchange: Exchange, reply: Reply) -> Answer | None:
-        """`None`: httpx must send the request again, with a new token."""
+    def answer(self, exchange: Exchange, reply: Reply) -> Answer:
         if cookies := reply.headers.get("set-cookie"):
             lines = [(b"Set-Cookie", line) for line in cookies.encode("latin-1").split(b"\n")]
             response = httpx.Response(
                 reply.status_code, headers=lines, request=exchange.httpx_request()
             )
             httpx.Cookies(self._pool.cookies).extract_cookies(response)
-        if self._renewal and reply.status_code == httpx.codes.UNAUTHORIZED:
-            exchange.token.is_stale = True
-            return None
         return answer_of(exchange.request, reply)
 
     def _origin(self, node: str) -> Origin | None:

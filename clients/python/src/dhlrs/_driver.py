@@ -8,11 +8,11 @@ from typing import IO, TypeVar
 import httpx
 
 from . import _protocol
+from ._bearer import Caller
 from ._direct import Direct
 from ._errors import Error
 from ._nodes import Nodes
 from ._pool import REQUESTS_MAX, Pool
-from ._present_user import PresentUser
 from ._protocol import LANES, Answer, Pause, Plan, Request
 from ._sockets import Sockets
 
@@ -28,34 +28,55 @@ class Driver:
         self._direct = Direct(settings, self._pool)
         self._sockets = Sockets()
         self._nodes = nodes
-        self._user = PresentUser.of(settings)
+        self._user = nodes.user
         self._slots = {lane: threading.Semaphore(REQUESTS_MAX) for lane in LANES}
 
-    def callers(self) -> tuple[str, ...]:
-        """The present user. Empty: the client lacks the option `present_user`."""
-        return (self._user.caller(),) if self._user else ()
+    def caller(self) -> Caller | None:
+        """Binds an operation to the present user. `None`: the token is fixed."""
+        return self._user.caller() if self._user else None
 
-    def run(self, plan: Plan[T], callers: tuple[str, ...] = ()) -> T:
-        callers = callers or self.callers()
-        return _drive(plan, lambda request: self._request(request, callers))
+    def run(self, plan: Plan[T], caller: Caller | None = None) -> T:
+        caller = caller or self.caller()
+        return _drive(plan, lambda request: self._request(request, caller))
 
     def close(self) -> None:
         for http in self._pool.retire():
             http.close()
         self._sockets.close()
 
-    def _request(self, request: Request, callers: tuple[str, ...]) -> Answer:
-        request.callers = callers
+    def _request(self, request: Request, caller: Caller | None) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
         with self._slots[request.lane]:
-            return _drive(self._nodes.repeat(request), self._send)
+            return _drive(self._nodes.repeat(request), lambda one: self._attempt(one, caller))
+
+    def _attempt(self, request: Request, caller: Caller | None) -> Answer:
+        """If the node refuses a token of the function, it sends a new one of the same user."""
+        if not (caller and self._user):
+            return self._send(request)
+        is_last = not request.is_repeatable
+        while True:
+            if caller.must_ask:
+                caller.confirm(self._user.ask())
+            request.token = caller.token
+            try:
+                answer = self._send(request)
+                break
+            except Error as error:
+                if error.status == httpx.codes.UNAUTHORIZED:
+                    caller.note_refusal()
+                if is_last or error.status != httpx.codes.UNAUTHORIZED:
+                    raise
+                is_last = True
+        # The caller of a write must learn its outcome, but a read must not reach the next user.
+        if not request.is_write and caller.must_ask:
+            caller.confirm(self._user.ask())
+        return answer
 
     def _send(self, request: Request) -> Answer:
-        exchange = self._direct.prepare(request)
-        if exchange and (answer := self._direct.answer(exchange, self._sockets.send(exchange))):
-            return answer
+        if exchange := self._direct.prepare(request):
+            return self._direct.answer(exchange, self._sockets.send(exchange))
         with self._pool.lend() as http:
-            return _execute(http, request, was_refused=exchange is not None)
+            return _execute(http, request)
 
 
 def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
@@ -77,11 +98,10 @@ def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
         return result
 
 
-def _execute(http: httpx.Client, step: Request, *, was_refused: bool) -> Answer:
+def _execute(http: httpx.Client, step: Request) -> Answer:
     body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    extensions = step.extensions(was_refused)
     try:
-        with http.stream(**step.arguments(), content=body, extensions=extensions) as response:
+        with http.stream(**step.arguments(), content=body) as response:
             if step.into is None or not response.is_success:
                 response.read()
                 return _protocol.answer_of(step, response)

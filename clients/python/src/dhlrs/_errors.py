@@ -9,7 +9,7 @@ class Error(Exception):
     - `unreachable`: the node has not answered, and nothing has changed.
     - `outcome_unknown`: the write may have been applied. Read before you retry it.
     - `bad_answer`: the response is not from a node.
-    - `user_changed`: with `present_user`, the user who made the call is no longer signed in.
+    - `user_changed`: the user who made the call is no longer signed in.
 
     `status` is the HTTP status, or `None` if no answer has arrived.
     """

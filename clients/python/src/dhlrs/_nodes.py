@@ -8,7 +8,7 @@ from types import NoneType
 
 import httpx
 
-from ._bearer import AsyncToken, Renewal
+from ._bearer import AsyncToken, PresentUser
 from ._errors import Error
 from ._keys import Keys
 from ._leaders import Leaders
@@ -38,13 +38,14 @@ class Nodes:
         timeout_s: float,
         retry_s: float,
         tls: ssl.SSLContext | None,
-        present_user: bool,
     ) -> None:
         given = [urls] if isinstance(urls, str) else urls
         self._urls = list(dict.fromkeys(url.rstrip("/") for url in given))
         if not self._urls or retry_s > _RETRY_S_MAX:
             raise ValueError(f"`connect` needs a URL, and a `retry_s` of at most {_RETRY_S_MAX}")
-        self.settings = settings(self._urls, token, timeout_s, tls, present_user)
+        self.settings = settings(self._urls, token, timeout_s, tls)
+        self.user = PresentUser(token) if callable(token) else None
+        """`None`: the token is fixed."""
         self.present = self._urls[0]
         self._leaders = Leaders(self._urls)
         self._keys = PerProcess(Keys)
@@ -88,13 +89,11 @@ class Nodes:
         deadline = min(max(request.made_s, self._answered_s), time.time()) + retry_s
         is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
         is_in_doubt, pause_s = False, _PAUSE_S_MIN
-        epoch = self._token_epoch()
         headers = {**request.headers, **key}
         candidate = self._leaders.candidate(request.url) if is_quick else None
         if candidate and _is_plain(request) and candidate != self.present and retry_s > _SHORTCUT_S:
             timeout_s = min(request.timeout_s or self._attempt_s, _SHORTCUT_S)
             hurried = request.attempt(candidate, headers, timeout_s)
-            hurried.token_epoch = epoch
             try:
                 return (yield from self._send(hurried))
             except Error as error:
@@ -108,8 +107,6 @@ class Nodes:
         while True:
             node = self.present
             keyed = request.attempt(node, headers, request.timeout_s)
-            keyed.token_epoch = epoch = epoch if is_in_doubt else self._token_epoch()
-            keyed.is_in_doubt = is_in_doubt
             if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
                 keyed.timeout_s = request.timeout_s or self._attempt_s
             try:
@@ -132,10 +129,6 @@ class Nodes:
                         "outcome_unknown", error.message, READ_FIRST, error.status
                     ) from error
                 raise
-
-    def _token_epoch(self) -> int:
-        renewal: Renewal | None = self.settings.get("auth")
-        return renewal.last.epoch if renewal else 0
 
     def _read(self, request: Request) -> Plan[Answer]:
         """Fails early at a frozen member. A living one gets a slow read again, with more time."""

@@ -46,10 +46,13 @@ class Order:
         """A heap of the keys of `_arrivals`, and of cancelled ones."""
         self._queues: dict[Branch, deque[_Group]] = {}
 
-    async def wait(self, write: Turn) -> None:
-        """Waits until the earlier overlapping writes have ended. Call `leave` in any case."""
+    def arrive(self, write: Turn) -> None:
+        """Later writes wait for this one from now on. Call `leave` in any case."""
         self._arrivals[write.call] = write
         heapq.heappush(self._calls, write.call)
+
+    async def wait(self, write: Turn) -> None:
+        """Waits until the earlier overlapping writes have ended."""
         # After `create_task(older)`, `await newer` starts first. A write cannot queue when it
         # is called: a coroutine that is never awaited would block its path forever.
         await let_tasks_start()

@@ -15,11 +15,10 @@ from urllib.parse import unquote, urlencode
 
 import httpx
 
-from ._bearer import DOUBTED_IN, WAS_REFUSED, AsyncToken, Renewal, headers_of
+from ._bearer import REPEATED_BYTES_MAX, AsyncToken, headers_of
 from ._errors import Error
 from ._notes import Note, notes_of
 from ._paths import has_stray_slash
-from ._present_user import CALLERS, IS_WRITE, PresentUser
 
 TIMEOUT_S = 60.0
 """The default wait for the next bytes of an answer."""
@@ -79,11 +78,8 @@ class Request:
     """The part of the URL before `url`. Empty: the first node of the client."""
     only_reads: bool = False
     """Whether it changes nothing, whatever its method."""
-    token_epoch: int = 0
-    """The epoch of the token before the first attempt that may have acted."""
-    is_in_doubt: bool = False
-    callers: tuple[str, ...] = ()
-    """With `present_user`, it is sent only as the user of these calls."""
+    token: str | None = None
+    """The token of this attempt. `None`: the client has a fixed one, or nobody is signed in."""
 
     def attempt(self, node: str, headers: dict[str, str], timeout_s: float | None) -> "Request":
         # `dataclasses.replace` is slower, and this runs for each request.
@@ -100,7 +96,6 @@ class Request:
             self.is_retried,
             self.made_s,
             node,
-            callers=self.callers,
         )
 
     def target(self) -> str:
@@ -117,20 +112,18 @@ class Request:
     def is_write(self) -> bool:
         return self.method != "GET" and not self.only_reads
 
-    def extensions(self, was_refused: bool) -> dict[str, Any]:
-        return {
-            WAS_REFUSED: was_refused,
-            DOUBTED_IN: self.token_epoch if self.is_in_doubt else None,
-            CALLERS: self.callers,
-            IS_WRITE: self.is_write,
-        }
+    @property
+    def is_repeatable(self) -> bool:
+        """Whether it is sent again after a node has refused its token."""
+        body = self.body or b""
+        return isinstance(body, bytes) and len(body) <= REPEATED_BYTES_MAX
 
     def arguments(self) -> dict[str, Any]:
         """The arguments of httpx's `stream`, without the body."""
         return {
             "method": self.method,
             "url": self.node + self.target(),
-            "headers": dict(self.headers),
+            "headers": self.headers | headers_of(self.token),
             **({} if self.timeout_s is None else {"timeout": self.timeout_s}),
         }
 
@@ -174,21 +167,18 @@ def settings(
     token: AsyncToken,
     timeout_s: float,
     tls: ssl.SSLContext | None,
-    present_user: bool,
 ) -> dict[str, Any]:
     """The arguments of an httpx client."""
     bases = [httpx.URL(url) for url in urls]
     for url, base in zip(urls, bases, strict=True):
         if base.scheme not in ("http", "https") or not base.host:
             raise ValueError(f"{url!r} is not a URL such as http://127.0.0.1:7480")
-    if present_user and not callable(token):
-        raise TypeError("with `present_user`, `token` must be a function")
-    auth = PresentUser if present_user else Renewal
     # A proxy of the environment would see the token, and reach its own loopback.
     trust_env = not any(_is_loopback(base.host) for base in bases)
     return {
         "base_url": bases[0],
-        **({"auth": auth(token)} if callable(token) else {"headers": headers_of(token)}),
+        # Without `auth`, httpx would replace the token by a user name in the URL.
+        **({"auth": httpx.Auth()} if callable(token) else {"headers": headers_of(token)}),
         "timeout": httpx.Timeout(timeout_s, connect=min(timeout_s, CONNECT_S_MAX)),
         # Each client of a pool would load the certificates again.
         "verify": httpx.create_ssl_context(trust_env=trust_env) if tls is None else tls,

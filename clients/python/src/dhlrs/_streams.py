@@ -13,11 +13,10 @@ from httpx_sse import EventSource, ServerSentEvent
 
 from . import _protocol
 from ._async_driver import opened
-from ._bearer import Renewal
+from ._bearer import POLL_S, Supplied
 from ._errors import Error
 from ._local import check_watcher, process
 from ._nodes import Nodes, may_pass
-from ._present_user import PresentUser
 
 _SUBSCRIPTIONS_MAX = 1_024
 """The most URLs that a node follows on one stream."""
@@ -28,8 +27,8 @@ _SILENCE_S_MAX = 40.0
 _TIMEOUT = httpx.Timeout(_SILENCE_S_MAX, connect=_protocol.CONNECT_S_MAX)
 _PAUSE_S_MIN = 0.1
 _PAUSE_S_MAX = 2.0
-_POLL_S = 1.0
-"""The pause between two checks of the present user, while a reader waits."""
+_SWITCHES_MAX = 8
+"""If so many checks in a row find another user, the function mints a token for each call."""
 
 _log = logging.getLogger("dhlrs")
 
@@ -42,7 +41,7 @@ class _Subscription:
         """`None`: the connection is closed."""
         self.arrival = asyncio.Event()
         self.user: str | None = None
-        """The user of the waiting events. `None`: unknown, or the option `present_user` is off."""
+        """The user of the waiting events. `None`: unknown, or the token is fixed."""
 
     def switch_to(self, user: str) -> bool:
         """Drops the events and the position of another user. Returns whether it has."""
@@ -57,8 +56,7 @@ class _Subscription:
 class Streams:
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
-        self._renewal: Renewal | None = nodes.settings.get("auth")
-        self._user = PresentUser.of(nodes.settings)
+        self._user = nodes.user
         self._all: list[_Subscription] = []
         self._task: asyncio.Task[None] | None = None
         self._is_stale = asyncio.Event()
@@ -68,6 +66,7 @@ class Streams:
         """The states and changes of one URL. A state replaces the events that still wait."""
         subscription = _Subscription(url)
         owner = process()
+        switches = 0
         try:
             while not self._is_closed:
                 if not subscription.waiting:
@@ -75,8 +74,15 @@ class Streams:
                     subscription.arrival.clear()
                     await self._arrival(subscription)
                 if self._user and subscription.user is not None:
-                    user = await self._user.user_in_loop()
-                    if user is not None and subscription.switch_to(user):
+                    answer = await self._user.ask_in_loop()
+                    has_switched = isinstance(answer, Supplied) and subscription.switch_to(
+                        answer.user
+                    )
+                    switches = switches + 1 if has_switched else 0
+                    if switches >= _SWITCHES_MAX:
+                        message = "a watch needs a function `token` that caches its token"
+                        raise Error("user_changed", message)
+                    if has_switched:
                         self._is_stale.set()
                 event = subscription.waiting.popleft() if subscription.waiting else None
                 if isinstance(event, Exception):
@@ -97,7 +103,7 @@ class Streams:
     async def _arrival(self, subscription: _Subscription) -> None:
         """Waits for an event, or for the next check of the user."""
         loop = asyncio.get_running_loop()
-        poll = loop.call_later(_POLL_S, subscription.arrival.set) if self._user else None
+        poll = loop.call_later(POLL_S, subscription.arrival.set) if self._user else None
         await subscription.arrival.wait()
         if poll:
             poll.cancel()
@@ -145,12 +151,17 @@ class Streams:
 
     async def _keep_listening(self, http: httpx.AsyncClient, each: list[_Subscription]) -> None:
         pause_s = _PAUSE_S_MIN
+        refusals = 0
         while not self._is_stale.is_set():
             node, began = self._nodes.present, time.monotonic()
             try:
                 await self._listen(http, node, each)
+                refusals = 0
             except Exception as error:  # noqa: BLE001 - the readers get it
-                if not (isinstance(error, Error) and self._may_pass(error)):
+                if not isinstance(error, Error):
+                    return self._end_all(error)
+                refusals = refusals + 1 if error.status == httpx.codes.UNAUTHORIZED else 0
+                if not self._may_pass(error, refusals):
                     return self._end_all(error)
                 _log.warning("the watches resume in a moment: %s", error)
                 self._nodes.leave(node)
@@ -158,27 +169,32 @@ class Streams:
             pause_s = _PAUSE_S_MIN if has_lasted else min(2 * pause_s, _PAUSE_S_MAX)
             await asyncio.sleep(random.uniform(pause_s / 2, pause_s))
 
-    def _may_pass(self, error: Error) -> bool:
-        if self._renewal and self._renewal.retries_stream(error):
-            return True
-        return may_pass(error)
+    def _may_pass(self, error: Error, refusals: int) -> bool:
+        if not (self._user and refusals):
+            return may_pass(error)
+        # On a device whose clock is behind, a sign-in library renews its token late. A node names
+        # this cause only in its message.
+        return refusals == 1 or "JWT has expired" in error.message
 
     async def _listen(self, http: httpx.AsyncClient, node: str, each: list[_Subscription]) -> None:
-        user = (await self._user.ask_in_loop()).user if self._user else None
-        if user is not None:
-            for subscription in each:
-                subscription.switch_to(user)
-        body = _protocol.body_of([{"url": one.url, "after": one.after} for one in each])
         request = _protocol.Request(
             "POST", node + "/v2/streams", {}, {"Accept": "text/event-stream"}, only_reads=True
         )
-        request.callers = () if user is None else (user,)
-        extensions = request.extensions(False)
+        if self._user:
+            answer = await self._user.ask_in_loop()
+            if isinstance(answer, Error):
+                raise answer
+            request.token = answer.token
+            for subscription in each:
+                subscription.switch_to(answer.user)
+        body = _protocol.body_of([{"url": one.url, "after": one.after} for one in each])
         async with contextlib.AsyncExitStack() as stack:
             response = await stack.enter_async_context(
-                opened(http, request, content=body, timeout=_TIMEOUT, extensions=extensions)
+                opened(http, request, content=body, timeout=_TIMEOUT)
             )
             if not _protocol.is_stream(response):
+                if self._user and response.status_code == httpx.codes.UNAUTHORIZED:
+                    self._user.refused = request.token
                 await response.aread()
                 raise _protocol.refusal(request, response)
             events = EventSource(response).aiter_sse()
