@@ -15,6 +15,13 @@ const ERROR_BYTES_MAX = 64 << 10;
 export const REPEATED_CHARACTERS_MAX = 16 << 10;
 /** A redirect would send a write a second time. */
 const FETCH_OPTIONS = /** @type {const} */ ({ redirect: "manual", duplex: "half" });
+/** The codes and words with which Node, Bun and Deno report that a connection or its TLS handshake has failed. */
+const NOT_CONNECTED = new RegExp([
+  "^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused|FailedToOpenSocket) ",
+  "^\\w*(CERT|UNABLE_TO_|INVALID_CA|INVALID_PURPOSE|UNKNOWN_CA|HANDSHAKE_FAILURE|WRONG_VERSION|PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|UNRECOGNIZED_NAME)",
+  "before secure TLS connection was established|TLS handshake failed|client error \\(Connect\\)",
+].join("|"));
+const LOOPBACK = /^(127(\.\d+){3}|\[::1\]|(.+\.)?localhost\.?)$/;
 const SHORTER_URL = "shorten `where` and `args`, or raise the limit of a proxy (in nginx, `large_client_header_buffers`)";
 /** @type {Record<number, [string, string] | undefined>} The cause and the remedy of a status that comes without an error of a node. */
 const SIZE_REFUSALS = {
@@ -45,6 +52,7 @@ export class Http {
   #prefix;
   #bearer;
   #timeoutMs;
+  #fetchOptions;
 
   /**
    * @param {string | URL} url
@@ -58,6 +66,8 @@ export class Http {
       throw new TypeError("the URL of a node must be http://HOST:PORT or https://HOST:PORT, without a user name");
     }
     this.#prefix = pathname.replace(/\/$/, "");
+    // Bun would send the token for a node on loopback to a proxy of the environment.
+    this.#fetchOptions = { ...FETCH_OPTIONS, ...(LOOPBACK.test(this.#url.hostname) && { proxy: false }) };
     this.#bearer = bearer;
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
@@ -124,10 +134,10 @@ export class Http {
       const response = await this.#bearer.send(async (token) => {
         if (token) all.Authorization = `Bearer ${token}`;
         else delete all.Authorization;
-        mayHaveActed = isWrite;
+        mayHaveActed = isWrite && !isLean;
         const answer = await (isLean
-          ? exchange(this.#url, url, init, (isOk) => (isOk ? this.answerBytesMax : ERROR_BYTES_MAX))
-          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...FETCH_OPTIONS }));
+          ? exchange(this.#url, url, init, (isOk) => (isOk ? this.answerBytesMax : ERROR_BYTES_MAX), () => (mayHaveActed = isWrite))
+          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...this.#fetchOptions }));
         mayHaveActed &&= answer.status !== 401;
         return answer;
       }, { isRepeatable, isWrite, signal: stop.signal, callers });
@@ -217,11 +227,11 @@ export function outcomeUnknown(why, details) {
   return new DhlrsError("outcome_unknown", `the outcome of the write is unknown: ${why}`, { ...details, hint });
 }
 
-/**
- * Only Node names the cause of a network error.
- * @param {any} error
- */
-const wasNotSent = (error) => ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"].includes(error?.cause?.code);
+/** @param {any} error A browser does not name the cause of a network error. */
+function wasNotSent(error) {
+  const cause = error?.cause ?? error;
+  return cause?.syscall === "connect" || NOT_CONNECTED.test(`${cause?.code} ${cause?.message} ${error?.message}`);
+}
 
 /** @param {any} error */
 const describe = (error) => String(error?.cause?.message || error?.cause?.code || error?.message || error);

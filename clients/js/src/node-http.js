@@ -44,9 +44,10 @@ function isDefault(dispatcher) {
  * @param {string} path
  * @param {{ method: string, headers: Record<string, string>, body?: unknown, signal: AbortSignal }} init
  * @param {(isOk: boolean) => number} bytesMaxOf The `wholeText` of a longer answer is `null`.
+ * @param {() => void} onConnected Before this call, no byte of the request has left.
  * @returns {Promise<Reply>}
  */
-export function exchange({ protocol, hostname, port }, path, { method, headers, body, signal }, bytesMaxOf) {
+export function exchange({ protocol, hostname, port }, path, { method, headers, body, signal }, bytesMaxOf, onConnected) {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const http = builtIn(protocol.slice(0, -1));
@@ -59,6 +60,11 @@ export function exchange({ protocol, hostname, port }, path, { method, headers, 
       request.destroy();
     };
     signal.onabort = fail;
+    request.on("socket", (/** @type {any} */ socket) => {
+      // A socket that another request has just freed does not count as `reusedSocket`.
+      if (socket.connecting || socket.secureConnecting) socket.prependOnceListener(socket.encrypted ? "secureConnect" : "connect", onConnected);
+      else onConnected();
+    });
     request.on("error", fail).on("response", (/** @type {any} */ response) => {
       const status = response.statusCode;
       /** @type {Reply} */

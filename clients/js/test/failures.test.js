@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
+import { promisify } from "node:util";
 
 import { connect } from "dhlrs";
 
@@ -30,6 +35,26 @@ test("a write to a node that has stopped is known not to be applied", async (t) 
   t.after(() => node.stop());
   await node.kill();
   await assert.rejects(connect(node.url, { retryMs: 0 }).store("main").set("n", 1), { kind: "unavailable", status: null });
+});
+
+test("a write whose TLS handshake fails is known not to be applied", async (t) => {
+  const make = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=depot -keyout - -out -";
+  const { stdout: pem } = await promisify(execFile)("openssl", make.split(" "));
+  const servers = {
+    untrusted: createTlsServer({ key: pem, cert: pem }),
+    plain: createServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n").resume()),
+    closing: createServer((socket) => socket.end().resume()),
+    silent: createServer((socket) => socket.resume()),
+  };
+  for (const [name, server] of Object.entries(servers)) {
+    await once(server.on("connection", (socket) => socket.on("error", () => {})).listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const isSilent = name === "silent";
+    const store = connect(`https://127.0.0.1:${server.address().port}`, { retryMs: 0, timeoutMs: isSilent ? 200 : undefined }).store("main");
+    await assert.rejects(store.add("crates", 1), { kind: isSilent ? "timeout" : "unavailable" }, name);
+    // An upload goes through `fetch`.
+    if (!isSilent) await assert.rejects(store.attach("label", "fragile"), { kind: "unavailable" }, name);
+  }
 });
 
 test("an answer that is not from a node is an error, not a missing value", async (t) => {

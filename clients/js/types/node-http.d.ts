@@ -9,6 +9,7 @@ export function fetchKind(): "native" | "node" | undefined;
  * @param {string} path
  * @param {{ method: string, headers: Record<string, string>, body?: unknown, signal: AbortSignal }} init
  * @param {(isOk: boolean) => number} bytesMaxOf The `wholeText` of a longer answer is `null`.
+ * @param {() => void} onConnected Before this call, no byte of the request has left.
  * @returns {Promise<Reply>}
  */
 export function exchange({ protocol, hostname, port }: URL, path: string, { method, headers, body, signal }: {
@@ -16,7 +17,7 @@ export function exchange({ protocol, hostname, port }: URL, path: string, { meth
     headers: Record<string, string>;
     body?: unknown;
     signal: AbortSignal;
-}, bytesMaxOf: (isOk: boolean) => number): Promise<Reply>;
+}, bytesMaxOf: (isOk: boolean) => number, onConnected: () => void): Promise<Reply>;
 /** @typedef {Pick<Response, "ok" | "status" | "body"> & { headers: Pick<Headers, "get">, wholeText?: string | null }} Reply */
 /** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. Node has it since 20.16. */
 export const builtIn: (name: string) => any;

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import IO, Any, TypeVar, cast
 
@@ -178,6 +179,10 @@ async def opened(
             yield response
     except httpx.RequestError as cause:
         raise _protocol.failure(request, cause) from cause
+    except ssl.SSLError as cause:
+        # With asyncio, httpx does not translate an alert that arrives at a read.
+        sent = httpx.Request(request.method, request.node + request.target())
+        raise _protocol.failure(request, httpx.ReadError(str(cause), request=sent)) from cause
 
 
 async def _pieces(file: IO[bytes]) -> AsyncIterator[bytes]:

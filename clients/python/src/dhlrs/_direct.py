@@ -11,7 +11,6 @@ import zlib
 from dataclasses import dataclass
 from types import FunctionType
 from typing import Any, NoReturn
-from urllib.request import getproxies
 
 import httpcore
 import httpx
@@ -113,10 +112,7 @@ class Direct:
         self._pool = pool
         self._headers: dict[str, str] = settings.get("headers", {})
         self._origins: dict[str, Origin | None] = {}
-        has_proxy = settings["trust_env"] and not getproxies().keys().isdisjoint(
-            ["http", "https", "all"]
-        )
-        self._is_possible = _HAS_PARSER and not has_proxy
+        self._is_possible = _HAS_PARSER and not any(settings["proxies"].values())
 
     def prepare(self, request: Request) -> Exchange | None:
         """`None`: httpx must send it."""

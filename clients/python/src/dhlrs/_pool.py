@@ -8,14 +8,12 @@ import contextlib
 import threading
 from collections.abc import Iterator
 from http.cookiejar import CookieJar
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic
 
-import httpx
+from ._proxies import Http, client_of
 
 REQUESTS_MAX = 64
 """The most requests in flight in one lane. Watches are not counted."""
-
-Http = TypeVar("Http", httpx.Client, httpx.AsyncClient)
 
 
 class Pool(Generic[Http]):
@@ -37,7 +35,7 @@ class Pool(Generic[Http]):
             if self._idle:
                 http = self._idle.pop()
             else:
-                http = self._kind(**self._settings)
+                http = client_of(self._kind, self._settings)
                 self._all.append(http)
         try:
             yield http

@@ -4,8 +4,8 @@ A *plan* is a generator that yields requests and pauses. A driver executes each,
 answer back or throws its `Error` in. So one plan serves the blocking and the async client.
 """
 
-import ipaddress
 import json
+import re
 import ssl
 import time
 from collections.abc import Generator, Mapping, Sequence
@@ -19,6 +19,7 @@ from ._bearer import REPEATED_BYTES_MAX, AsyncToken, headers_of
 from ._errors import Error
 from ._notes import Note, notes_of
 from ._paths import has_stray_slash
+from ._proxies import proxy_of
 
 TIMEOUT_S = 60.0
 """The default wait for the next bytes of an answer."""
@@ -28,6 +29,8 @@ _QUOTED_CHARACTERS_MAX = 200
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 _NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
+_REFUSED_CERTIFICATE = re.compile(r"_ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")
+"""In TLS 1.3, a client learns at its first read that the server has refused its certificate."""
 READ_FIRST = "the write may or may not have been applied: read before you repeat it"
 WITH_DETAILS = "application/json; details=true"
 """Asks for the whole outcome of a write, although a retry gets less."""
@@ -168,29 +171,21 @@ def settings(
     timeout_s: float,
     tls: ssl.SSLContext | None,
 ) -> dict[str, Any]:
-    """The arguments of an httpx client."""
+    """The arguments of an httpx client, for `client_of`."""
     bases = [httpx.URL(url) for url in urls]
     for url, base in zip(urls, bases, strict=True):
         if base.scheme not in ("http", "https") or not base.host:
             raise ValueError(f"{url!r} is not a URL such as http://127.0.0.1:7480")
-    # A proxy of the environment would see the token, and reach its own loopback.
-    trust_env = not any(_is_loopback(base.host) for base in bases)
+    has_tls = any(base.scheme == "https" for base in bases)
     return {
         "base_url": bases[0],
         # Without `auth`, httpx would replace the token by a user name in the URL.
         **({"auth": httpx.Auth()} if callable(token) else {"headers": headers_of(token)}),
         "timeout": httpx.Timeout(timeout_s, connect=min(timeout_s, CONNECT_S_MAX)),
         # Each client of a pool would load the certificates again.
-        "verify": httpx.create_ssl_context(trust_env=trust_env) if tls is None else tls,
-        "trust_env": trust_env,
+        "verify": httpx.create_ssl_context(trust_env=has_tls) if tls is None else tls,
+        "proxies": {base: proxy_of(base) for base in bases},
     }
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host.rstrip(".").rpartition(".")[2] == "localhost"
 
 
 def body_of(value: Any) -> bytes:
@@ -262,6 +257,10 @@ def foreign(request: Request, response: Response) -> Error:
 def failure(request: Request, cause: httpx.RequestError) -> Error:
     """The error of a request that has no complete answer."""
     message = f"{request.method} {cause.request.url.copy_with(userinfo=b'')}: {cause!r}"
-    if not request.is_write or isinstance(cause, _NOT_SENT):
+    if (
+        not request.is_write
+        or isinstance(cause, _NOT_SENT)
+        or _REFUSED_CERTIFICATE.search(str(cause))
+    ):
         return Error("unreachable", message)
     return Error("outcome_unknown", message, READ_FIRST)

@@ -17,6 +17,7 @@ from ._bearer import POLL_S, Supplied
 from ._errors import Error
 from ._local import check_watcher, process
 from ._nodes import Nodes, may_pass
+from ._proxies import client_of
 
 _SUBSCRIPTIONS_MAX = 1_024
 """The most URLs that a node follows on one stream."""
@@ -138,7 +139,7 @@ class Streams:
     async def _run(self) -> None:
         """Opens the stream again whenever the subscriptions have changed."""
         while self._all:
-            async with httpx.AsyncClient(**self._nodes.settings) as http:
+            async with client_of(httpx.AsyncClient, self._nodes.settings) as http:
                 while self._all:
                     self._is_stale.clear()
                     listening = asyncio.create_task(self._keep_listening(http, list(self._all)))
