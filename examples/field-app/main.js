@@ -31,6 +31,7 @@ async function run() {
   const field = await openReplica({ store: "field", join: location.hash }).catch((error) => {
     find("#status").textContent = "Not joined";
     find("#join").hidden = false;
+    find("#skip").hidden = !location.hash;
     throw error;
   });
   history.replaceState(null, "", location.pathname);

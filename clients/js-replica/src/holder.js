@@ -90,14 +90,8 @@ export class Holder {
     return this.#change(async () => {
       const [earlier, names] = [this.#membership, () => this.#membership?.stores.map(({ name }) => name) ?? []];
       const link = url ?? earlier?.url ?? linkOf(location.origin);
-      try {
-        if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link);
-        else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
-      } catch (error) {
-        // A wrong link must not lock anybody out of their records.
-        if (!names().includes(store)) throw error;
-        this.#problems.set("invitation", Object(error).message);
-      }
+      if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link);
+      else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
       if (!this.#membership) throw notJoined();
       if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation does not include the store ${store}; it includes: ${names().join(", ")}`);
       return this.#isIncomplete(store);
@@ -113,6 +107,11 @@ export class Holder {
       const membership = await join(this.#database, this.#membership, invitation, url);
       await this.#database.commit([{ key: MEMBERSHIP, value: membership }, { key: NEXT_SEED }]);
       this.#problems.clear();
+    } catch (cause) {
+      if (!this.#membership || !(cause instanceof DhlrsError)) throw cause;
+      // The invitation may be another user's, who must not get this replica.
+      const hint = "open the replica without `join`; for another user, call `destroy()` first, or give each user a `database`";
+      throw new DhlrsError(cause.kind, `this browser has the replica of ${this.#membership.name}, and ${cause.message}`, { hint, cause });
     } finally {
       await this.#start();
     }

@@ -29,6 +29,9 @@ export const NEXT_SEED = "/next-seed";
 /** @type {(database: Database, earlier: Membership | undefined, invitation: string, url: string) => Promise<Membership>} */
 export async function join(database, earlier, invitation, url) {
   const { seed: guest, base, until } = parse(invitation);
+  // The server may have forgotten the present key, and would then give it the other name.
+  const invited = earlier && (await ask(database, { seed: guest, base }, url));
+  if (invited && invited.name !== earlier?.name) throw unusable(`the invitation is for ${invited.name}`);
   // A root key knows the present key by feeds that the replica cannot continue.
   const oldSeed = earlier?.stores.some(({ root, seed }) => root && !seed) ? earlier.seed : undefined;
   const seed = oldSeed ? await storedSeed(database, NEXT_SEED) : (earlier?.seed ?? (await storedSeed(database, SEED)));
@@ -37,7 +40,8 @@ export async function join(database, earlier, invitation, url) {
     if (error.kind === "invalid") await database.commit([{ key: NEXT_SEED }]);
     throw error;
   });
-  const welcome = enrolled ?? (await ask(database, { seed, base }, url));
+  // Only a new key proves by its welcome that it has redeemed this invitation.
+  const welcome = enrolled ?? (seed === earlier?.seed ? undefined : await ask(database, { seed, base }, url));
   if (!welcome?.name) {
     const isOver = Date.parse(until) <= Date.now();
     throw unusable(isOver ? `the invitation has expired at ${until}` : "the invitation was used already, or was withdrawn: ask for a new one");

@@ -19,7 +19,8 @@ let loading;
  * @param {object} options
  * @param {string} options.store
  * @param {string | URL | null} [options.join] An invitation, or its link. The replica ignores an invitation that it has
- *   already redeemed, and a fragment without one. A new invitation restores a replica that was cut off.
+ *   already redeemed, and a fragment without one. A new invitation restores a replica that was cut off. The call fails
+ *   if the invitation is for another name, or cannot be redeemed.
  * @param {string | URL} [options.url] The address of the server's `--http`. By default it is the last one, or the page's origin.
  * @param {string} [options.database] The name in IndexedDB. Each has one key, one server, and all stores of its invitation.
  * @param {string | URL} [options.module] The URL of `engine_bg.wasm`, if a bundler has not placed it.

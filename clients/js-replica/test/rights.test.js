@@ -18,3 +18,28 @@ test("a copy writes and attaches below its one path, and signs nothing for its b
   await assert.rejects(base.run("set", "anna/main/field/plots.east.trees", "0"), /signs only its own writes/);
   assert.equal((await base.run("get", "anna/main/field/plots.east.trees")).trim(), "7");
 });
+
+for (const hasRoot of [false, true]) {
+  test(`an invitation of another user opens no replica of the first, ${hasRoot ? "with" : "without"} a root key`, async (t) => {
+    const base = await Base.start(t, { hasRoot });
+    const tablet = await base.phone("anna");
+    const page = await tablet.tab();
+    await call(page, "set", "plots.east.trees", 7);
+    const open = (options) => page.evaluate((options) => self.dhlrs.openReplica({ store: "field", ...options })
+      .then(async (field) => (await field.status()).name, ({ message }) => message), options);
+    const refusal = /^this browser has the replica of anna\/main, and /;
+
+    const join = await base.run("invite", "carl", "--read", "field");
+    assert.match(await open({ join }), refusal);
+    tablet.goOffline({ onlyLinks: true });
+    assert.match(await open({ join }), refusal);
+    await tablet.goOnline();
+    // The refusals have left the invitation unused.
+    assert.equal(await open({ join, database: "carl" }), "carl/main");
+    assert.match(await open({ join }), refusal);
+
+    for (const own of [undefined, tablet.link]) assert.equal(await open({ join: own }), "anna/main");
+    await call(page, "set", "plots.east.trees", 8);
+    await base.meets(page);
+  });
+}
