@@ -102,8 +102,10 @@ class Batches(NodeCase):
 
     def test_a_write_in_doubt_is_not_retried_with_another_access_token(self):
         async def add(url, paths):
-            async with dhlrs.connect_async(url, token=["new", "old"].pop) as node:
+            token = "old"
+            async with dhlrs.connect_async(url, token=lambda: token) as node:
                 adds = [node.store("main").add(path, 1) for path in paths]
+                token = "new"
                 return await asyncio.gather(*adds, return_exceptions=True)
 
         for paths, probes in [("a", []), ("ab", [(200, "application/json", "[]")])]:
