@@ -24,6 +24,7 @@ find("#join").onsubmit = (/** @type {any} */ event) => {
   history.replaceState(null, "", `#${event.target.link.value.trim().split("#").pop()}`);
   location.reload();
 };
+find("#skip").onclick = () => location.replace(location.pathname);
 find("#viewer").onclick = () => find("#viewer").close();
 await attempt(run);
 

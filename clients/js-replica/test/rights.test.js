@@ -43,3 +43,13 @@ for (const hasRoot of [false, true]) {
     await base.meets(page);
   });
 }
+
+test("the application shows a refused invitation, and can continue without it", async (t) => {
+  const base = await Base.start(t);
+  const tablet = await base.phone("anna");
+  const page = await tablet.tab();
+  await page.goto((await base.run("invite", "carl", "--read", "field", "--app", `${tablet.origin}/app/`)).trim());
+  await page.locator("#error", { hasText: "anna/main" }).waitFor();
+  await page.click("#skip");
+  await page.locator("#team", { hasText: "anna" }).waitFor();
+});
