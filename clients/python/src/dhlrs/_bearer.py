@@ -47,18 +47,22 @@ class PresentUser:
 
     def __init__(self, supply: Callable[..., object]) -> None:
         self.last: str | None = None
-        """The user of the last token. `None`: the function has not returned yet."""
+        """The user of the newest token. `None`: the function has not returned yet."""
         self.refused: str | None = None
         """A token that a node has refused. The next call of the function gets it."""
         self._supply = supply
         self._lock = PerProcess(threading.Lock)
+        self._calls = 0
+        self._newest_call = 0
+        """The number of the call that has supplied the newest token."""
 
     def caller(self) -> "Caller":
         return Caller(self, self.last, self.ask())
 
     def caller_soon(self) -> PendingCaller:
         """`caller` for asyncio. It calls the function now, because a task starts later."""
-        last, task, result = self.last, None, self._call()
+        last, task = self.last, None
+        call, result = self._call()
         with contextlib.suppress(RuntimeError):
             task = asyncio.current_task()
         if task and inspect.iscoroutine(result):
@@ -66,7 +70,7 @@ class PresentUser:
 
         async def finish() -> Caller:
             is_late = inspect.iscoroutine(result) and asyncio.current_task() is not task
-            answer = await self._awaited(result)
+            answer = await self._awaited(call, result)
             # The function has run only now, and another user may have signed in since the call.
             if is_late and isinstance(answer, Supplied) and last not in (None, answer.user):
                 raise user_changed()
@@ -75,40 +79,43 @@ class PresentUser:
         return finish
 
     def ask(self) -> Supplied | Error:
-        result = self._call()
+        call, result = self._call()
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("an async function as `token` needs `connect_async`")
-        return self._note(result)
+        return self._note(call, result)
 
     async def ask_in_loop(self) -> Supplied | Error:
-        return await self._awaited(await asyncio.to_thread(self._call))
+        return await self._awaited(*await asyncio.to_thread(self._call))
 
-    def _call(self) -> object:
-        """Returns the result of the function, or its exception."""
+    def _call(self) -> tuple[int, object]:
+        """Returns the number of the call, and the result or the exception of the function."""
         with self._lock.get():
+            self._calls += 1
             refused, self.refused = self.refused, None
             try:
                 if refused and _takes_refused(self._supply):
-                    return self._supply(refused=refused)
-                return self._supply()
+                    return self._calls, self._supply(refused=refused)
+                return self._calls, self._supply()
             except Exception as cause:  # noqa: BLE001 - `_note` reports it
-                return cause
+                return self._calls, cause
 
-    async def _awaited(self, result: object) -> Supplied | Error:
+    async def _awaited(self, call: int, result: object) -> Supplied | Error:
         try:
             result = await result if inspect.isawaitable(result) else result
         except Exception as cause:  # noqa: BLE001 - `_note` reports it
             result = cause
-        return self._note(result)
+        return self._note(call, result)
 
-    def _note(self, result: object) -> Supplied | Error:
+    def _note(self, call: int, result: object) -> Supplied | Error:
         if isinstance(result, Exception):
             error = Error("unreachable", f"the function `token` has failed: {result!r}")
             error.__cause__ = result
             return error
         token = str(result) if headers_of(result) else None
-        self.last = user = _user_of(token or "")
+        user = _user_of(token or "")
+        if call > self._newest_call:
+            self._newest_call, self.last = call, user
         return Supplied(user, token)
 
 
