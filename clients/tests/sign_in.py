@@ -157,9 +157,7 @@ class Tokens(Case):
             self.assertEqual(self.send(other).status_code, 401)
         self.assertEqual(self.places(email="a@b", xms_edov=False), ["users.ada"])
         self.assertEqual(self.places(email="a@b", xms_edov=True), ["mail.a@b", "users.ada"])
-        self.assertNotIn("`exp`", self.node.run("status"))
-        self.assertTrue(self.accepts(token(exp=int(time.time() * 1000))))
-        self.assertIn("`exp` seems to be in milliseconds", self.node.run("status"))
+        self.assertIn("`exp` in milliseconds", self.send(token(exp=int(time.time() * 1000))).text)
 
     def test_a_403_lists_the_scopes(self):
         self.serve()
@@ -174,7 +172,7 @@ class Tokens(Case):
             self.assertEqual(self.send(token(**{teams: empty}), path="lobby").status_code, 403)
         self.assertEqual(
             self.places(**{teams: ["red", 7]}, realm_access={"roles": ["cook"]}, email="a@b"),
-            ["lobby", "mail.a@b", "roles.cook", "teams.7", "teams.red", "users.ada"],
+            ["lobby", "roles.cook", "teams.7", "teams.red", "users.ada"],
         )
         self.assertEqual(self.places(email="a@b", email_verified=False), ["users.ada"])
         cook = token(realm_access={"roles": ["cook"]})

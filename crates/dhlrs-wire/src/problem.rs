@@ -280,8 +280,6 @@ kinds! {
     PrincipalsRefused, "principals_refused", "check the node or the disk that the message names; the changes themselves are not affected";
     /// The keys of an issuer of JWTs cannot be fetched.
     JwksFailing, "jwks_failing", "check the provider and the `jwks` line; this node uses the keys that it already has, and retries automatically";
-    /// Within the last day, a JWT had an `exp` in milliseconds, and so never expires.
-    JwtNeverExpires, "jwt_never_expires", "configure the issuer to set `exp` in seconds, then replace its secret or key to invalidate the existing tokens";
     /// A replica has little or no room for the open conflicts of compacted history.
     ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
     /// Another replica has removed records while this replica edited them.

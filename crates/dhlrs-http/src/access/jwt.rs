@@ -3,7 +3,6 @@
 mod claims;
 mod key_refresh;
 mod keys;
-mod lifetimes;
 mod lines;
 mod settings;
 mod signatures;
@@ -20,9 +19,9 @@ use dhlrs_wire::access::{Principal, PrincipalKind};
 use jsonwebtoken::{AlgorithmFamily, Header};
 use tokio::sync::watch;
 
+use crate::access::jwt::claims::Claims;
 use crate::access::jwt::key_refresh::Fetches;
 use crate::access::jwt::keys::Key;
-use crate::access::jwt::lifetimes::Lifetimes;
 use crate::access::jwt::settings::{Jwks, Settings};
 use crate::access::jwt::user::{User, Verified, invalid};
 use crate::access::tokens::{TokensError, text_of};
@@ -59,7 +58,6 @@ pub struct Jwt {
 struct Shared {
     trust: watch::Sender<Trust>,
     fetches: Fetches,
-    lifetimes: Lifetimes,
 }
 
 /// Everything that decides whether a token is valid, except for the time.
@@ -81,9 +79,9 @@ impl Jwt {
         Self::new(Settings::parse(&text_of(file)?, file.parent())?)
     }
 
-    /// Parses the lines `issuer ISSUER`, `audience AUDIENCE`, `secret SECRET` or `jwks URL|FILE`, and lines of rights:
-    /// `[if CONDITION:] read|write [nodes] [STORE[/PATH]]…`. A label of a path can be `{CLAIM}`. If `jwks` is a URL, the
-    /// router fetches the keys and keeps them up to date.
+    /// Parses the lines `issuer ISSUER`, `audience AUDIENCE`, `secret SECRET` or `jwks URL|FILE`,
+    /// `trust email|phone_number`, and lines of rights: `[if CONDITION:] read|write [nodes] [STORE[/PATH]]…`. A label of a
+    /// path can be `{CLAIM}`. If `jwks` is a URL, the router fetches the keys and keeps them up to date.
     ///
     /// # Errors
     ///
@@ -97,7 +95,6 @@ impl Jwt {
         let shared = Shared {
             trust: watch::Sender::new(Trust::new(settings)?),
             fetches: Fetches::default(),
-            lifetimes: Lifetimes::default(),
         };
         Ok(Self {
             shared: Arc::new(AssertUnwindSafe(shared)),
@@ -158,9 +155,7 @@ impl Jwt {
 
     /// Verifies a token. If the signing key may be new, waits for the next fetch of the JWKS.
     pub(crate) async fn user_of(&self, node: &NodeHandle, token: &[u8]) -> Result<User, Failure> {
-        let user = User::new(node, self.verify(token).await?).await?;
-        self.shared.lifetimes.note(node, &user).await;
-        Ok(user)
+        User::new(node, self.verify(token).await?).await
     }
 
     async fn verify(&self, token: &[u8]) -> Result<Verified, Failure> {
@@ -198,9 +193,10 @@ impl Jwt {
         };
         let mut permits = Vec::new();
         let mut unmet = Vec::new();
-        for line in &self.trust().settings.lines {
+        let settings = self.trust().settings;
+        for line in &settings.lines {
             match line
-                .permit(node, &claims)
+                .permit(node, Claims::new(&claims, &settings.trusted))
                 .await
                 .map_err(|failure| failure.message)?
             {

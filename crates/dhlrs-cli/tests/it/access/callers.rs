@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 
+use super::words;
 use crate::world::{Done, World};
 
 pub(super) const TOKEN: &str = "dG9rZW4tb2YtdGVzdHM=";
@@ -25,12 +26,18 @@ pub(super) fn jwt_file(world: &World, lines: &str) {
 
 /// A JWT of the subject `ida`, which OpenSSL signs.
 pub(super) fn jwt(world: &World) -> String {
+    jwt_until(world, "$(($(date +%s) + 3600))")
+}
+
+/// Like [`jwt`], with a word of the shell as its `exp`.
+fn jwt_until(world: &World, expiry: &str) -> String {
     let script = r#"
         encode() { openssl base64 -A | tr '+/' '-_' | tr -d '=\n'; }
         head=$(printf '{"alg":"HS256"}' | encode)
-        body=$(printf '{"iss":"login","aud":"app","sub":"ida","roles":["cook"],"scope":"mail orders","staff":true,"level":"3","exp":%s}' $(($(date +%s) + 3600)) | encode)
+        body=$(printf '{"iss":"login","aud":"app","sub":"ida","roles":["cook"],"scope":"mail orders","staff":true,"level":"3","exp":%s}' EXPIRY | encode)
         printf %s "$head.$body.$(printf %s "$head.$body" | openssl dgst -sha256 -binary -hmac "$SECRET" | encode)""#;
-    Done::of(world.shell(script).env("SECRET", SECRET).spawn().unwrap()).ok()
+    let script = script.replace("EXPIRY", expiry);
+    Done::of(world.shell(&script).env("SECRET", SECRET).spawn().unwrap()).ok()
 }
 
 /// The status of the answer to `METHOD URL [BODY]`. An empty token is left out.
@@ -80,5 +87,65 @@ pub(super) fn status(address: &str, token: &str, request: &str) -> u16 {
         "data: null" => 200,
         data if data.contains(r#""kind":"denied""#) => 403,
         data => panic!("{request}: {data}"),
+    }
+}
+
+#[test]
+fn a_jwt_must_give_its_expiry_in_seconds() {
+    let world = World::new();
+    jwt_file(&world, "read main\n");
+    let node = world.serve(&words("--http 127.0.0.1:0 --http-jwt jwt"));
+    let check = |expiry| {
+        let caller = format!("jwt:{}", jwt_until(&world, expiry));
+        node.dhlrs(&world, &["access", "check", &caller, "//main"])
+    };
+    // The end of the year 9999.
+    check("253402300799").ok();
+    for expiry in ["1000000000001", "$(date +%s)999", "$(date +%s)000000"] {
+        let refused = check(expiry);
+        assert!(refused.err.contains("in milliseconds"), "{refused:?}");
+    }
+}
+
+#[test]
+fn an_address_counts_only_if_it_is_verified_or_trusted() {
+    const RIGHTS: &str = r#"read main/{email}
+read main/{phone_number}
+if email == "x": read main/x
+"#;
+    let world = World::new();
+    let nodes = ["", "trust email\n"].map(|trust| {
+        jwt_file(&world, &format!("{trust}{RIGHTS}"));
+        fs::rename(
+            world.path("jwt"),
+            world.path(&format!("jwt{}", trust.len())),
+        )
+        .unwrap();
+        let line = format!("--http 127.0.0.1:0 --http-jwt jwt{}", trust.len());
+        world.serve(&words(&line))
+    });
+    for (claims, expected) in [
+        (r#""email":"x""#, [false, true]),
+        (r#""email":"x","email_verified":true"#, [true; 2]),
+        (r#""email":"x","email_verified":"true""#, [true; 2]),
+        (r#""email":"x","xms_edov":1"#, [true; 2]),
+        (r#""email":"x","email_verified":false"#, [false; 2]),
+        (r#""email":"x","email_verified":null"#, [false; 2]),
+        (
+            r#""email":"x","email_verified":true,"xms_edov":false"#,
+            [false; 2],
+        ),
+        (r#""phone_number":"x","email_verified":true"#, [false; 2]),
+        (
+            r#""phone_number":"x","phone_number_verified":true"#,
+            [true; 2],
+        ),
+    ] {
+        let caller = format!(r#"jwt:{{"sub":"uma",{claims}}}"#);
+        let reads = nodes.each_ref().map(|node| {
+            let done = node.dhlrs(&world, &["access", "check", &caller, "//main/x"]);
+            done.ok().starts_with("read")
+        });
+        assert_eq!(reads, expected, "{claims}");
     }
 }

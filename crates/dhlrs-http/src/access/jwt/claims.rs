@@ -5,11 +5,45 @@ use serde_json::Value;
 
 /// The claims whose text is a list of words. Entra calls the claim `scp`.
 const SCOPES: [&str; 2] = ["scope", "scp"];
-/// The claims that can say that the provider has not verified `email`. Entra has the second.
-const EMAIL_PROOFS: [&str; 2] = ["email_verified", "xms_edov"];
+/// Each claim with an address, and the claims that say whether the provider has verified it. Entra sends `xms_edov`.
+pub(super) const ADDRESSES: [(&str, &[&str]); 2] = [
+    ("email", &["email_verified", "xms_edov"]),
+    ("phone_number", &["phone_number_verified"]),
+];
 
-pub(super) fn labels_of(claims: &Value, name: &str) -> Result<Vec<String>, &'static str> {
-    let labels = match trusted(claims, name)? {
+/// The claims of a token, as lines of rights see them.
+#[derive(Clone, Copy)]
+pub(super) struct Claims<'a> {
+    values: &'a Value,
+    /// The names of the addresses that need no proof.
+    trusted: &'a [String],
+}
+
+impl<'a> Claims<'a> {
+    pub(super) const fn new(values: &'a Value, trusted: &'a [String]) -> Self {
+        Self { values, trusted }
+    }
+
+    fn get(self, name: &str) -> Result<&'a Value, &'static str> {
+        let value = find(self.values, name).filter(|claim| !claim.is_null());
+        let value = value.ok_or("is missing")?;
+        // Many providers let a user enter any address.
+        let Some((_, proofs)) = ADDRESSES.iter().find(|(address, _)| *address == name) else {
+            return Ok(value);
+        };
+        let mut proofs = proofs.iter().filter_map(|proof| self.values.get(proof));
+        if proofs.clone().next().is_none() && !self.trusted.iter().any(|own| own == name) {
+            return Err("is not marked as verified, and the file has no `trust` line for it");
+        }
+        proofs
+            .all(is_true)
+            .then_some(value)
+            .ok_or("is not verified")
+    }
+}
+
+pub(super) fn labels_of(claims: Claims<'_>, name: &str) -> Result<Vec<String>, &'static str> {
+    let labels = match claims.get(name)? {
         Value::Array(items) => items.iter().filter_map(label_of).collect(),
         one => Vec::from_iter(label_of(one)),
     };
@@ -27,8 +61,8 @@ pub(super) fn label_of(value: &Value) -> Option<String> {
     }
 }
 
-pub(super) fn operand_of(claims: &Value, name: &str) -> Result<dhlrs_bag::Value, &'static str> {
-    let items = match trusted(claims, name)? {
+pub(super) fn operand_of(claims: Claims<'_>, name: &str) -> Result<dhlrs_bag::Value, &'static str> {
+    let items = match claims.get(name)? {
         Value::String(words) if SCOPES.contains(&name) => {
             words.split_whitespace().map(Into::into).collect()
         }
@@ -53,19 +87,12 @@ fn scalar(value: &Value) -> Result<dhlrs_bag::Value, &'static str> {
     scalar.ok_or("is not a text, a number, a boolean or a list of them")
 }
 
-fn trusted<'a>(claims: &'a Value, name: &str) -> Result<&'a Value, &'static str> {
-    // Many providers let a user enter any email address. Some providers send a boolean as a string.
-    let denies = |proof: &&str| match claims.get(*proof) {
-        None => false,
-        Some(Value::String(text)) => text != "1" && !text.eq_ignore_ascii_case("true"),
-        Some(other) => other != true && other != 1,
-    };
-    if name == "email" && EMAIL_PROOFS.iter().any(denies) {
-        return Err("is not verified");
+/// Some providers send a boolean as a string or a number.
+fn is_true(proof: &Value) -> bool {
+    match proof {
+        Value::String(text) => text == "1" || text.eq_ignore_ascii_case("true"),
+        other => other == true || other == 1,
     }
-    find(claims, name)
-        .filter(|claim| !claim.is_null())
-        .ok_or("is missing")
 }
 
 /// Looks up a claim. A dot in `name` is either literal, as in a URL, or selects a member of a nested object.

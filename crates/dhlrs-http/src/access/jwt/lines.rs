@@ -11,9 +11,8 @@ use dhlrs_path::{Path, StoreAddress};
 use dhlrs_rules::ClaimCondition;
 use dhlrs_wire::access::{Permit, PermitPlace};
 use dhlrs_wire::{RefusalKind, View};
-use serde_json::Value;
 
-use crate::access::jwt::claims::{labels_of, operand_of};
+use crate::access::jwt::claims::{Claims, labels_of, operand_of};
 use crate::response::failure::Failure;
 
 /// The maximum number of scopes that a token's claims expand one scope into.
@@ -88,7 +87,7 @@ impl Line {
     pub(super) async fn permit(
         &self,
         node: &NodeHandle,
-        claims: &Value,
+        claims: Claims<'_>,
     ) -> Result<Result<Permit, Unmet>, Failure> {
         let labels = match self
             .check_condition(claims)
@@ -118,7 +117,7 @@ impl Line {
         }))
     }
 
-    fn check_condition(&self, claims: &Value) -> Result<(), Unmet> {
+    fn check_condition(&self, claims: Claims<'_>) -> Result<(), Unmet> {
         let operand = |name: &str| operand_of(claims, name).map_err(str::to_owned);
         match &self.condition {
             Some(condition) if !condition.holds(&operand)? => {
@@ -129,7 +128,7 @@ impl Line {
     }
 
     /// Returns the labels of each claim of the scopes.
-    fn labels(&self, claims: &Value) -> Result<Vec<Vec<String>>, Unmet> {
+    fn labels(&self, claims: Claims<'_>) -> Result<Vec<Vec<String>>, Unmet> {
         let labels =
             |name: &String| labels_of(claims, name).map_err(|why| format!("`{name}` {why}"));
         self.claims.iter().map(labels).collect()

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use axum::http::Uri;
 use dhlrs_wire::access::words_of_lines;
 
+use crate::access::jwt::claims::ADDRESSES;
 use crate::access::jwt::keys::Key;
 use crate::access::jwt::lines::Line;
 use crate::access::tokens::TokensError;
@@ -18,6 +19,8 @@ pub(super) struct Settings {
     pub(super) audiences: Vec<String>,
     pub(super) secrets: Vec<Key>,
     pub(super) jwks: Option<Jwks>,
+    /// The claims with an address that the issuer verifies without saying so.
+    pub(super) trusted: Vec<String>,
     pub(super) lines: Vec<Line>,
 }
 
@@ -73,12 +76,16 @@ impl Settings {
             }
             ["audience", audience] => self.audiences.push(audience.to_owned()),
             ["secret", secret] => self.secrets.push(Key::of_secret(secret)?),
+            ["trust", claim] if ADDRESSES.iter().any(|(name, _)| *name == claim) => {
+                self.trusted.push(claim.to_owned());
+            }
+            ["trust", ..] => return Err("this line must be `trust email` or `trust phone_number`"),
             ["issuer" | "jwks" | "audience" | "secret", ..] => {
                 return Err("this line must have exactly one value, without spaces");
             }
             _ => {
                 return Err(
-                    "a line must begin with issuer, audience, secret, jwks, if, read or write",
+                    "a line must begin with issuer, audience, secret, jwks, trust, if, read or write",
                 );
             }
         }
@@ -133,6 +140,7 @@ mod tests {
             ("secret hunter2", "32 bytes"),
             ("jwks http://login.example.org/keys", "https://"),
             ("jwks https://a:hunter2@login.example.org/keys", "a login"),
+            ("trust mail", "`trust email`"),
             ("admin", "a JWT cannot be an admin"),
             ("write main/{sub} read prices", "one right"),
             ("write {tenant}", "whole label"),

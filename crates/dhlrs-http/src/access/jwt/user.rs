@@ -12,7 +12,7 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Header, Validation};
 use serde_json::Value;
 
-use crate::access::jwt::claims::label_of;
+use crate::access::jwt::claims::{Claims, label_of};
 use crate::access::jwt::keys::Key;
 use crate::access::jwt::settings::Settings;
 use crate::access::jwt::{Trust, signatures};
@@ -20,6 +20,8 @@ use crate::response::failure::Failure;
 
 /// How far the issuer's clock may be ahead. Expiry has no such leeway, because a client can renew its token.
 const CLOCK_SKEW_S_MAX: u64 = 60;
+/// The greatest `exp`, in seconds: the year 33658. Each time in milliseconds since 2001 is greater.
+const EXPIRY_S_MAX: u64 = 1_000_000_000_000;
 /// The maximum length of a subject, as specified by OpenID Connect.
 const SUBJECT_BYTES_MAX: usize = 255;
 /// The member of the claim `events` that marks a token of OpenID Connect Back-Channel Logout.
@@ -55,8 +57,9 @@ impl User {
             key,
         } = verified;
         let mut permits = Vec::new();
+        let claims = Claims::new(&claims, &settings.trusted);
         for line in &settings.lines {
-            permits.extend(line.permit(node, &claims).await?.ok());
+            permits.extend(line.permit(node, claims).await?.ok());
         }
         Ok(Self {
             identity: format!("{}\n{subject}", settings.issuer),
@@ -97,6 +100,10 @@ impl Verified {
             return Err(invalid("is a logout token").hint("send the user's access token"));
         }
         let expiry = Duration::from_secs(claims["exp"].as_f64().unwrap_or_default() as u64);
+        if expiry.as_secs() > EXPIRY_S_MAX {
+            return Err(invalid("has an `exp` in milliseconds")
+                .hint("the issuer must set `exp` in seconds since 1970"));
+        }
         if time_until(expiry).is_zero() {
             return Err(refusal(&ErrorKind::ExpiredSignature));
         }
