@@ -5,7 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use dhlrs_node::NodeError;
-use dhlrs_storage::file_names::{ACCESS_BACKUP, ACCESS_COPY, LOCK, MESH_PREFIX, NODE_FILES};
+use dhlrs_storage::file_names::{
+    ACCESS_BACKUP, ACCESS_COPY, LISTED_KEYS, LOCK, MESH_PREFIX, NODE_FILES,
+};
 use dhlrs_storage::{DataDir, OsVfs, StorageError};
 use dhlrs_wire::Revision;
 
@@ -120,7 +122,7 @@ impl Backup {
 
         let dirs = data_dir(target)?.walk()?;
         let is_left_out = |name: &String| {
-            ![LOCK, ACCESS_COPY].contains(&name.as_str())
+            ![LOCK, ACCESS_COPY, LISTED_KEYS].contains(&name.as_str())
                 && !name.starts_with(MESH_PREFIX)
                 && !name.ends_with(".tmp")
                 && !target.join(name).exists()

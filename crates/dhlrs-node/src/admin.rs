@@ -11,7 +11,6 @@ pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod kept_options;
 pub(crate) mod lines_by_key;
-mod listed_keys;
 mod members;
 mod notes;
 pub(crate) mod old_copies;
@@ -81,8 +80,7 @@ impl Administration {
 
     pub(crate) async fn run(mut self, mut calls: mpsc::Receiver<AdminCall>) {
         let mut reloads = self.stores.node.shared.reloads.subscribe();
-        if let Some(file) = &mut self.file {
-            file.listed.save().await;
+        if let Some(file) = &self.file {
             notes::warn_of_lacking_stores(&self.stores.node, file.lines());
         }
         let mut comparison = Comparison::start(self.stores.node.clone(), self.file.as_ref());
@@ -292,7 +290,7 @@ impl Administration {
                     // The preview of a push must show the lines that the push sends. The push reports an invalid file.
                     let _ = file.reload().await;
                 }
-                AdminReply::Rights((unless != Some(file.digest)).then(|| file.rights()))
+                AdminReply::Rights((unless != Some(file.digest)).then(|| file.text.rights()))
             }
             AdminRequest::Push => AdminReply::Edited(self.prepare_push(caller).await?),
             AdminRequest::Replace(rights) => AdminReply::Edited(AccessChange {
@@ -357,7 +355,7 @@ impl Administration {
         } = &asked
             && narrowed.is_empty()
         {
-            narrowed.extend(self.file()?.rights().former_key(name));
+            narrowed.extend(self.file()?.text.rights().former_key(name));
         }
         let mut change = AccessChange {
             has_changed,

@@ -14,7 +14,7 @@ pub const ROSTER: &str = "roster";
 pub const JOINED: &str = "joined";
 /// The file that records the peer's key for each dialled URL.
 pub const KNOWN_KEYS: &str = "known-keys";
-/// The file that records every key that is or was listed in the access file.
+/// A file that 0.1 wrote. It is ignored, and backups omit it.
 pub const LISTED_KEYS: &str = "listed-keys";
 /// The name prefix of the files that list the nodes heard in a radio mesh. Backups omit these
 /// files, because announces repopulate them.
@@ -43,13 +43,12 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 10] = [
+pub const NODE_FILES: [&str; 9] = [
     IDENTITY,
     NAMES,
     ROSTER,
     JOINED,
     KNOWN_KEYS,
-    LISTED_KEYS,
     ACCESS_COPY,
     ACCESS_BACKUP,
     ACCESS_UNUSED,

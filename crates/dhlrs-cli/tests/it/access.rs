@@ -361,23 +361,3 @@ fn a_key_that_is_deleted_by_hand_stays_out_until_it_has_a_line() {
     office.run("get //main --identity kim").fails(3);
     office.run("grant //prices kim").fails(1);
 }
-
-#[test]
-fn a_reused_name_stands_for_the_key_that_was_deleted_last() {
-    let office = Office::new();
-    let [first, second] = ["first", "second"].map(|file| office.key(file));
-    office
-        .run(&format!("access add {first}=van write prices"))
-        .ok();
-    office.run("access rm van").ok();
-    let note = office.file();
-    office
-        .run(&format!("access add {second}=van write prices"))
-        .ok();
-    office.run("grant //prices van").ok();
-    office.world.file("keys", note);
-    let office = office.crashed();
-    assert!(office.run("access rm van").out.contains(&second));
-    office.run("revoke //prices van").ok();
-    assert_eq!(office.run("access rm van").out, "");
-}

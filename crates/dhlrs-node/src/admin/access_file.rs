@@ -14,7 +14,6 @@ use dhlrs_wire::{Refusal, RefusalKind};
 use super::access_copy::AccessCopy;
 use super::access_text::AccessText;
 use super::file_watch::{FileChange, FileWatch};
-use super::listed_keys::ListedKeys;
 use crate::clock::Clock;
 use crate::disk::text_file;
 
@@ -30,7 +29,6 @@ pub(crate) struct AccessFile {
     /// The effective rights, if removals from other members could not be written to the file.
     /// `None`: the file is up to date.
     unwritten: Option<KeyRights>,
-    pub(super) listed: ListedKeys,
     /// `None`: the node has no data directory.
     copy: Option<AccessCopy>,
     pub(super) watch: FileWatch,
@@ -74,8 +72,6 @@ impl AccessFile {
         } else {
             source.read()?
         };
-        let mut listed = ListedKeys::open(data_dir)?;
-        listed.follow(&text.rights());
         Ok(Self {
             source,
             copy: data_dir
@@ -83,7 +79,6 @@ impl AccessFile {
             digest: text.rights().digest(),
             text,
             unwritten: None,
-            listed,
             watch,
             is_member,
             is_awaited,
@@ -117,15 +112,7 @@ impl AccessFile {
     }
 
     pub(crate) fn list(&self) -> AccessList {
-        let text = self.text_in_force();
-        AccessList::new(text.lines_at(wall_time())).provisional(self.is_awaited)
-    }
-
-    /// The rights in the file, with a note for each key that was deleted by hand.
-    pub(super) fn rights(&self) -> KeyRights {
-        let mut rights = self.text.rights();
-        self.listed.add_to(&mut rights.removals);
-        rights
+        AccessList::new(self.text_in_force().lines_at(wall_time())).provisional(self.is_awaited)
     }
 
     pub(super) fn admits(&self, key: PublicKey) -> bool {
@@ -236,14 +223,11 @@ impl AccessFile {
     /// Activates a new version of the access file, and logs each changed line.
     async fn take(&mut self, text: AccessText, author: &str) {
         log_changes(&self.text, &text, author);
-        let rights = text.rights();
-        self.digest = rights.digest();
+        self.digest = text.rights().digest();
         self.text = text;
         if self.unwritten.is_some() && self.text_in_force() == self.text {
             self.unwritten = None;
         }
-        self.listed.follow(&rights);
-        self.listed.save().await;
         if let Some(copy) = &mut self.copy {
             copy.save(self.text.to_string()).await;
         }
