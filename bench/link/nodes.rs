@@ -136,6 +136,7 @@ pub(crate) fn message_bytes(value: &str) -> (usize, usize) {
         hops: 16,
         timeout_ms: 5_000,
         principal: None,
+        senders: Vec::new(),
         request: Request::Write(Box::new(intent)),
     }));
     let mut written = WriteOutcome::at(Revision {

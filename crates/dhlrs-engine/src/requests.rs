@@ -19,6 +19,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
+use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::access::Principal;
@@ -85,6 +86,8 @@ struct NewRequest {
     is_of_neighbour: bool,
     /// Whether the request comes directly from an admin, and was not relayed.
     is_of_admin: bool,
+    /// The keys on the route so far that need a grant, if the store has a root key.
+    senders: Vec<PublicKey>,
     /// Number of processes that the request may still pass through.
     hops: u8,
     body: Request,
@@ -166,6 +169,7 @@ impl Router<'_> {
             store,
             is_of_neighbour: false,
             is_of_admin: false,
+            senders: Vec::new(),
             hops: HOPS_MAX,
             body: request,
             timeout_ms,

@@ -16,6 +16,7 @@
 //!     hops: 16,
 //!     timeout_ms: 5_000,
 //!     principal: None,
+//!     senders: Vec::new(),
 //!     request: Request::Status { is_detailed: false },
 //! }));
 //! let bytes = message.encode()?;

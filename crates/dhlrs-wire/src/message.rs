@@ -1,6 +1,7 @@
 //! The messages that a link carries to the next process.
 
 use dhlrs_codec::{self as codec, bounded_bytes, bounded_vec};
+use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
 use serde::{Deserialize, Serialize};
 
@@ -106,6 +107,10 @@ pub struct RequestMessage<R = Request> {
     /// The caller of a write that one member of a cluster passes to another. It counts only if the sender has the cluster's
     /// key. `None`: the sender is the caller.
     pub principal: Option<Box<ClaimedPrincipal>>,
+    /// For a relayed request that changes a store: the key from which each relay has received it, unless that key is an
+    /// admin of the relay. In a store with a root key, each of these keys needs a grant.
+    #[serde(deserialize_with = "bounded_vec::<_, _, { HOPS_MAX as usize }>")]
+    pub senders: Vec<PublicKey>,
     /// The body of the request.
     pub request: R,
 }

@@ -1,5 +1,6 @@
 //! Access checks on neighbours' requests, applied before this process executes or relays a request.
 
+use dhlrs_feed::Capability;
 use dhlrs_link::Peer;
 use dhlrs_store::Authority;
 use dhlrs_wire::access::{Right, writable_paths};
@@ -114,7 +115,8 @@ impl Router<'_> {
                 .is_some_and(|store| store.is_granted_within(&peer.key, &paths))
     }
 
-    fn check_passage(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
+    /// Checks the route of a request, and adds the neighbour to the senders that need a grant.
+    fn check_passage(&self, peer: &Peer, request: &mut NewRequest) -> Result<(), Refusal> {
         use RequestEffect::{
             ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
         };
@@ -132,29 +134,54 @@ impl Router<'_> {
                 format!("{node} signs only its own writes: write to another replica of the store");
             return Err(Refusal::new(RefusalKind::Denied, message));
         }
-        // A request has no store id, so a store of the same name elsewhere is treated as a replica.
-        let has_revoked = |name: &&_| {
-            self.stores
-                .get(name)
-                .is_some_and(|store| store.is_revoked(&peer.key))
-        };
-        let Some(name) = request.store.as_ref().filter(has_revoked) else {
-            return Ok(());
-        };
-        let kind = match request.body.facts().effect {
+        let effect = request.body.facts().effect;
+        let kind = match effect {
             // The store authorises control requests.
             Reads | ClosesSession | Decides => return Ok(()),
-            // The store permanently refuses the neighbour's own writes. Writes that the neighbour relays may find
-            // another route.
-            OpensSession | Writes if ends_here && request.is_of_neighbour => return Ok(()),
-            // Senders know that this refusal has consumed no session counter.
+            // Senders know that this refusal has consumed no session counter, so a forward keeps its changes.
             Writes => RefusalKind::Denied,
             OpensSession | Maintains | Repairs | Uploads => RefusalKind::NotGranted,
         };
-        let message = format!(
-            "the root key of {name} has revoked {}: {node} accepts no write to that store from or through it",
-            peer.name
-        );
-        Err(Refusal::new(kind, message))
+        if !self.peers.trust(peer).principal.is_admin() {
+            request.senders.push(peer.key);
+        }
+        let Some(name) = &request.store else {
+            return Ok(());
+        };
+        let Some(store) = self
+            .stores
+            .get(name)
+            .filter(|store| store.control_log().is_some())
+        else {
+            return Ok(());
+        };
+        // A request has no store id, so a store of the same name elsewhere is treated as a replica.
+        if store.is_revoked(&peer.key) {
+            // The store permanently refuses the neighbour's own writes. Writes that the neighbour relays may find
+            // another route.
+            if matches!(effect, OpensSession | Writes) && ends_here && request.is_of_neighbour {
+                return Ok(());
+            }
+            let message = format!(
+                "the root key of {name} has revoked {}: {node} accepts no write to that store from or through it",
+                peer.name
+            );
+            return Err(Refusal::new(kind, message));
+        }
+        for key in request.senders.iter().filter(|_| ends_here) {
+            let message = match store.grant_of(key).filter(|grant| !grant.is_empty()) {
+                // The store enforces the restrictions of the neighbour's grant only.
+                Some(grant) if *key == peer.key || grant == Capability::default() => continue,
+                Some(_) => format!(
+                    "the grant of {key} is restricted, so its writes to {name} cannot be relayed: link it with {node}"
+                ),
+                None => format!(
+                    "{node} knows no grant of {key}, which has sent or relayed this write: run `dhlrs grant '//{name}' {key}` \
+                     at the node with the root key"
+                ),
+            };
+            return Err(Refusal::new(kind, message));
+        }
+        Ok(())
     }
 }

@@ -120,6 +120,7 @@ impl Router<'_> {
             hops: request.hops,
             timeout_ms: u32::try_from(request.timeout_ms).unwrap_or(u32::MAX),
             principal,
+            senders: request.senders,
             request: request.body,
         };
         self.send(peer, Message::Request(Box::new(message)));

@@ -47,6 +47,7 @@ impl Router<'_> {
             // A relay accepts any claimed source, even its own name. It always counts the hop, so the hop count reveals
             // a relayed request.
             is_of_admin: trust.principal.is_admin() && is_of_neighbour && message.hops == HOPS_MAX,
+            senders: message.senders,
             source: message.source,
             target: message.target,
             store: message.store,

@@ -221,6 +221,7 @@ fn known(id: u64, target: usize, request: Request) -> Vec<u8> {
         hops: HOPS_MAX,
         timeout_ms: 5_000,
         principal: None,
+        senders: Vec::new(),
         request,
     };
     Message::Request(Box::new(message)).encode().unwrap()

@@ -38,6 +38,12 @@ impl Default for Capability {
 }
 
 impl Capability {
+    /// Whether the capability allows no operation.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.operations == Operations::NONE
+    }
+
     /// Whether an event may have this payload. The answer is the same on every replica, whatever other events the
     /// replica has.
     ///

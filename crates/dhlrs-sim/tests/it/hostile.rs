@@ -20,6 +20,7 @@ fn request(world: &World, id: u64, request: Request) -> Message {
         timeout_ms: 5_000,
         request,
         principal: None,
+        senders: Vec::new(),
     }))
 }
 

@@ -93,6 +93,13 @@ impl Store {
         self.kind.replica().is_some_and(|own| own.is_revoked(key))
     }
 
+    /// Returns the present grant of this key, with the rest of its quota. `None`: the key never had a grant, is revoked,
+    /// or has a new grant that this replica does not know yet.
+    #[must_use]
+    pub fn grant_of(&self, key: &dhlrs_identity::PublicKey) -> Option<dhlrs_feed::Capability> {
+        self.kind.replica()?.grant_of(key)
+    }
+
     /// Whether the newest grant of this key covers nothing outside of these paths.
     #[must_use]
     pub fn is_granted_within(

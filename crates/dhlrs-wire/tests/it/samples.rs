@@ -559,6 +559,7 @@ pub(crate) fn request(request: Request) -> Message {
         hops: 16,
         timeout_ms: 5_000,
         principal: None,
+        senders: Vec::new(),
         request,
     }))
 }

@@ -5,7 +5,7 @@ use dhlrs_process_testkit::until;
 use super::{Office, words};
 use crate::desk::says;
 use crate::status::problems;
-use crate::world::World;
+use crate::world::{Server, World};
 
 #[test]
 fn a_copy_writes_the_one_path_of_its_invitation() {
@@ -226,4 +226,102 @@ fn a_linked_copy_learns_that_it_is_shut_out() {
         status.contains("has revoked") && status.contains("no longer arrive")
     });
     says(&office.at(&van, "set //prices/tea 4"), 3, &["revoked"]);
+}
+
+/// Lists the node `NAME` at `node` with these rights, and starts it with a link to `node`.
+fn linked(office: &Office, node: &Server, name: &str, rights: &str, options: &str) -> Server {
+    let key = office.key(&format!("{name}/identity"));
+    office
+        .at(node, &format!("access add {key}={name} {rights}"))
+        .ok();
+    let line = format!(
+        "--name {name}/main --data {name} --connect {} {options}",
+        node.url
+    );
+    let started = office.world.serve(&words(&line));
+    if options.contains("--access") {
+        office
+            .at(&started, &format!("access add {} write nodes", node.key))
+            .ok();
+    }
+    started
+}
+
+#[test]
+fn a_listed_key_writes_only_with_a_grant() {
+    let office = Office::new();
+    let key = office.key("clerk");
+    office
+        .run(&format!("access add {key}=clerk write prices main"))
+        .ok();
+    office.world.file("photo", "pixels");
+    for write in [
+        "set //prices/jam 2",
+        "attach //prices/jam photo",
+        "drafts apply //prices",
+    ] {
+        says(
+            &office.run(&format!("{write} --identity clerk")),
+            3,
+            &["dhlrs grant", &key],
+        );
+    }
+    office.run("set //main/jam 2 --identity clerk").ok();
+    office.run("get //prices --identity clerk").ok();
+
+    office.run("grant //prices clerk").ok();
+    office.run("evict //prices clerk").ok();
+    office.run("set //prices/jam 2 --identity clerk").ok();
+}
+
+#[test]
+fn a_relay_lends_its_grant_only_to_its_admins() {
+    let office = Office::new();
+    let hub = linked(
+        &office,
+        &office.node,
+        "hub",
+        "write nodes",
+        "--access hub-keys",
+    );
+    let edge = linked(&office, &hub, "edge", "write nodes", "--access edge-keys");
+    let clerk = office.key("clerk");
+    office
+        .at(&edge, &format!("access add {clerk} write nodes"))
+        .ok();
+    until("the office is reached", || {
+        office.at(&edge, "get office/main/prices").code == 0
+    });
+    let write =
+        |options: &str| office.at(&edge, &format!("set office/main/prices/oil.a 7 {options}"));
+
+    says(&write(""), 3, &["no grant", &edge.key]);
+    office.run(&format!("grant //prices {}", edge.key)).ok();
+    says(&write(""), 3, &["no grant", &hub.key]);
+    office.run("grant //prices hub").ok();
+    write("").ok();
+
+    says(&write("--identity clerk"), 3, &["no grant", &clerk]);
+    office.run(&format!("grant //prices {clerk} salt")).ok();
+    says(&write("--identity clerk"), 3, &["restricted"]);
+    office.run(&format!("grant //prices {clerk}")).ok();
+    write("--identity clerk").ok();
+    office.run(&format!("revoke //prices {clerk}")).ok();
+    write("--identity clerk").fails(3);
+}
+
+#[test]
+fn a_forward_keeps_its_changes_until_it_has_a_grant() {
+    let office = Office::new();
+    let forward = "--store main --forward main/offers.**=office/main/prices";
+    let till = linked(&office, &office.node, "till", "write prices", forward);
+    office.at(&till, "set //main/offers.rye 5").ok();
+    until("the forward is refused", || {
+        office.at(&till, "status").out.contains("no grant")
+    });
+    assert!(!office.run("get //prices").ok().contains("rye"));
+    office.run("grant //prices till").ok();
+    until("the change arrives", || {
+        office.run("get //prices").out.contains("rye")
+    });
 }

@@ -181,6 +181,7 @@ fn request(source: &str, request: Request) -> Vec<u8> {
         timeout_ms: 5_000,
         request,
         principal: None,
+        senders: Vec::new(),
     };
     Message::Request(Box::new(message)).encode().unwrap()
 }

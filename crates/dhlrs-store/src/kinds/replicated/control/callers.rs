@@ -35,6 +35,20 @@ impl Replica {
         close.is_some_and(|close| close.why.is_final())
     }
 
+    pub(crate) fn grant_of(&self, key: &PublicKey) -> Option<Capability> {
+        let (feed, grant) = newest_grant(self.feeds.set(), key)?;
+        let why = grant.close.map(|close| close.why);
+        if why.is_some_and(|why| why.is_final()) {
+            return None;
+        }
+        self.promised.get(key).cloned().or_else(|| {
+            (why != Some(CloseReason::Capability)).then(|| Capability {
+                feed_bytes_max: self.feeds.set().bytes_left(feed),
+                ..grant.capability.clone()
+            })
+        })
+    }
+
     pub(crate) fn is_granted_within(&self, key: &PublicKey, paths: &[Path<'_>]) -> bool {
         let Some((_, grant)) = newest_grant(self.feeds.set(), key) else {
             return false;
