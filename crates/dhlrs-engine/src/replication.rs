@@ -215,6 +215,7 @@ impl Replication {
         };
         let mut problems = self.fork_problems(now, stores);
         problems.extend(self.root_problems());
+        problems.extend(roster::grant_problems(peers, stores));
         problems.extend(self.twin_problems(now, &own, stores));
         problems
     }

@@ -27,6 +27,7 @@ use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, KeyRights, Permit,
+    PermitPlace,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
 use tokio::sync::{mpsc, watch};
@@ -293,15 +294,11 @@ impl Administration {
                 AdminReply::Rights((unless != Some(file.digest)).then(|| file.text.rights()))
             }
             AdminRequest::Push => AdminReply::Edited(self.prepare_push(caller).await?),
-            AdminRequest::Replace(rights) => AdminReply::Edited(AccessChange {
-                has_changed: self.replace(rights).await?,
-                ..AccessChange::default()
-            }),
+            AdminRequest::Replace(rights) => AdminReply::Edited(self.replace(rights).await?),
         })
     }
 
-    /// Returns whether the file has changed.
-    async fn replace(&mut self, rights: KeyRights) -> Result<bool, Refusal> {
+    async fn replace(&mut self, rights: KeyRights) -> Result<AccessChange, Error> {
         const AUTHOR: &str = "a push from another member";
 
         let awaited = self.file.as_mut().filter(|file| file.is_awaited);
@@ -311,10 +308,20 @@ impl Administration {
             installed.map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
         }
         let editing = self.file()?.edit(AUTHOR, move |text| {
+            let before = text.rights();
             text.replace(&rights);
-            Ok(())
+            Ok(lines_by_key::lost_by_push(&before, &text.rights()))
         });
-        Ok(editing.await?.1 || is_new)
+        let (lost, has_changed) = editing.await?;
+        let mut change = AccessChange {
+            has_changed: has_changed || is_new,
+            ..AccessChange::default()
+        };
+        for line in lost {
+            self.trim_grants(line.key, &line.permit.places, &mut change)
+                .await?;
+        }
+        Ok(change)
     }
 
     /// Rereads the access file first, because a push often comes right after a manual edit.
@@ -361,17 +368,33 @@ impl Administration {
             has_changed,
             ..AccessChange::default()
         };
-        for key in narrowed {
-            let lines = self.lines_of(key)?;
-            change
-                .grants
-                .extend(self.stores.grants_beyond(key, &lines).await?);
-        }
         if has_changed {
             change.notes =
                 notes::of_edit(&self.stores.clone(), &self.file()?.text, caller, &asked).await?;
         }
+        if let AccessEdit::Remove { places, .. } = &asked {
+            for key in narrowed {
+                self.trim_grants(key, places, &mut change).await?;
+            }
+        }
         Ok(change)
+    }
+
+    /// Makes the grants of a key follow the removal of these scopes. Empty: all stores.
+    async fn trim_grants(
+        &mut self,
+        key: PublicKey,
+        places: &[PermitPlace],
+        change: &mut AccessChange,
+    ) -> Result<(), Error> {
+        let lines = self.lines_of(key)?;
+        if lines.is_empty() && self.file()?.is_unlimited(key) {
+            return Ok(());
+        }
+        let is_everywhere = places.is_empty() || lines.is_empty() && change.has_changed;
+        let is_meant =
+            |store: &StoreName| is_everywhere || places.iter().any(|place| place.store == *store);
+        self.stores.trim_grants(key, &lines, is_meant, change).await
     }
 
     /// Returns whether the store is new. An existing store keeps its options, except that fetching of attachments can
@@ -494,6 +517,9 @@ impl Administration {
             .edit("the use of an invitation", move |text| {
                 text.enrol(invitation, key, old_key)
             })
+            .await?;
+        // The invitation may have replaced wider rights of this key.
+        self.trim_grants(key, &[], &mut AccessChange::default())
             .await?;
         let (node, lines) = (self.stores.node.clone(), self.lines_of(key)?);
         let holder = Holder::Key(key, lines.iter().find_map(|line| line.name.clone()));

@@ -272,6 +272,8 @@ kinds! {
     EventsRefused, "events_refused", "give the peer's key write access with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
     /// A neighbour has a replica of a replicated store, but lacks access to the whole store.
     CopyRefused, "copy_refused", "give the peer's key access to the store with `dhlrs access add`, or delete that replica while its node is stopped";
+    /// At the root-key node, a key has a grant that exceeds its rights in the access file.
+    GrantUnlisted, "grant_unlisted", "end the grant with `dhlrs revoke`, narrow it with `dhlrs grant`, or give the key these rights with `dhlrs access add`";
     /// A joining node cannot set up the stores that its inviter offers.
     JoinIncomplete, "join_incomplete", "compare the stores of both nodes, and read the inviting node's log; this node retries automatically";
     /// Old files in the history of the stores are not deleted.

@@ -55,7 +55,7 @@ pub enum AccessAction {
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Removes a key or an invitation from the access file, or removes its access to some stores or paths
+    /// Removes a key or an invitation from the access file, or its access to some scopes; also revokes or narrows its grants
     Rm {
         /// A public key, or the key's name in the access file
         #[arg(value_name = "KEY|NAME")]
@@ -63,9 +63,8 @@ pub enum AccessAction {
         /// The scopes to remove: STORE or STORE/PATH; by default the key is removed entirely
         #[arg(value_name = "SCOPE")]
         places: Vec<PermitPlace>,
-        /// Also permanently revokes the key's write grants in stores that have a root key; if scopes are given, only in
-        /// the scopes' stores
-        #[arg(long)]
+        /// Has no effect: the command always ends the grants
+        #[arg(long, hide = true)]
         revoke: bool,
         /// The connection options.
         #[command(flatten)]

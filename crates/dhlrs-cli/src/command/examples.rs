@@ -265,7 +265,7 @@ pub(super) const REVOKE: &str = "\
 A revoked key can never be granted write access again. The key's writes are kept if the root-key
 node has already received them; its other writes are rolled back, and saved as drafts on the revoked
 node. The revoked node can still read. To remove both read and write access, use
-`dhlrs access rm NAME --revoke`.
+`dhlrs access rm NAME`.
 
 Examples:
   dhlrs revoke '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c";
@@ -514,7 +514,7 @@ Examples:
   dhlrs access add 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c=anna read main/reports
   dhlrs access add shop3 read offers
   dhlrs access rm shop3 offers
-  dhlrs access rm shop3 --revoke
+  dhlrs access rm shop3
   dhlrs access push --via ws://10.0.0.2:7421";
 
 pub(super) const FORWARD: &str = "\

@@ -33,18 +33,8 @@ pub(crate) async fn access(
             super::access_check::check(client, name, &address, json, out).await
         }
         AccessAction::List { .. } => list(client, json, out).await,
-        AccessAction::Rm {
-            holder,
-            places,
-            revoke,
-            ..
-        } => {
-            let removal = Removal {
-                holder,
-                places,
-                revokes: revoke,
-            };
-            remove(client, &removal, json, out).await
+        AccessAction::Rm { holder, places, .. } => {
+            remove(client, &Removal { holder, places }, json, out).await
         }
         AccessAction::Add {
             holder,
@@ -80,22 +70,20 @@ async fn remove(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    // Look up the token and revoke grants before editing the access file, because the removal may close this command's
-    // own connection.
-    let (token, ()) = tokio::join!(removal.token(client), removal.revoke_linked(client, json));
-    let mut change = edit(client, removal.to_edit(), json).await?;
-    let revocation = removal.revoke(client, &mut change, json).await;
+    // Look up the token first, because the removal may close this command's own connection.
+    let token = removal.token(client).await;
+    let change = edit(client, removal.to_edit(), json).await?;
     print_change(client, &change, json, out)?;
     out.flush()?;
     let hint = "a member that is unreachable applies the removal when it reconnects; until then, it admits the key";
-    let outcome = revocation.and(check_members(&change, hint));
+    let outcome = check_grants(&change).and(check_members(&change, hint));
     if let Some(name) = token {
         let message = format!(
             "the access token {name} keeps its rights, because this command removes only keys"
         );
         let hint =
             "delete all lines of that token from the --http-tokens file, at each node that has it";
-        if outcome.is_ok() && (removal.revokes || !change.has_changed) {
+        if outcome.is_ok() {
             return Err(Failure::new(FailureKind::CheckFailed, message).hint(hint));
         }
         remark("token_stays", &message, hint, json);
@@ -128,6 +116,16 @@ async fn push(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Fai
     print_change(client, &change, json, out)?;
     out.flush()?;
     check_members(&change, PUSH_LATER).map(|()| Exit::Done)
+}
+
+fn check_grants(change: &AccessChange) -> Result<(), Failure> {
+    if change.grants.is_empty() {
+        return Ok(());
+    }
+    let message =
+        "the key has lost its rights at this node, but other replicas still accept its changes";
+    let hint = "at the node with the root key, run the printed command, or narrow the grant with `dhlrs grant`";
+    Err(Failure::new(FailureKind::CheckFailed, message).hint(hint))
 }
 
 fn check_members(change: &AccessChange, hint: &'static str) -> Result<(), Failure> {
@@ -198,14 +196,6 @@ fn print_change(
             None => format!("{member} has the change"),
             Some(why) => format!("{member} lacks the change: {why}"),
         })?;
-    }
-    if !change.grants.is_empty() {
-        remark(
-            "grant_stays",
-            "the key keeps its grant, so other replicas accept its changes, and compaction waits for it",
-            "to revoke the grant permanently, run this at the node with the root key",
-            json,
-        );
     }
     revocations.try_for_each(|command| out.line(&command))
 }

@@ -276,7 +276,7 @@ async fn note_listed_name(client: &Client, name: &NodeName, json: bool) -> Resul
             "{name} is already listed: the invitation lets that replica rejoin, and replaces its rights"
         );
         let hint = format!(
-            "to use the invitation on another device, first run: dhlrs access rm {} --revoke",
+            "to use the invitation on another device, first run: dhlrs access rm {}",
             line.key
         );
         remark("listed_name", &message, &hint, json);

@@ -10,6 +10,7 @@ mod members;
 mod principals;
 mod proxy;
 mod reloading;
+mod removals;
 mod returns;
 mod table;
 mod tunnel;
@@ -303,6 +304,9 @@ fn a_key_with_a_path_writes_searches_and_removes_documents() {
             "access add {} write main/a prices/a",
             office.key("anna")
         ))
+        .ok();
+    office
+        .run(&format!("grant //prices {} a", office.key("anna")))
         .ok();
     for store in ["main", "prices"] {
         let run = |command: &str, rest: &str| {

@@ -7,8 +7,10 @@ use dhlrs_feed::FeedLinkId;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
 use dhlrs_store::Store;
+use dhlrs_wire::access::{Holder, PrincipalKind, writable_paths};
 use dhlrs_wire::{ContactState, KnownReplica, LastContact, Problem, ProblemKind, ROSTER_ROWS_MAX};
 
+use crate::peers::Peers;
 use crate::port::Output;
 use crate::replication::Replication;
 use crate::requests::Router;
@@ -215,6 +217,35 @@ pub(super) fn other_branch(node: &dhlrs_path::NodeName) -> String {
     format!(
         "nothing is exchanged with {node}, because its control log has forked from this replica's control log"
     )
+}
+
+/// At a root-key node with an access file, returns the grants that exceed the rights of their keys.
+pub(super) fn grant_problems(peers: &Peers, stores: &Stores) -> Vec<Problem> {
+    use PrincipalKind::{Allowed, Key, Own};
+
+    let mut problems = Vec::new();
+    for (name, store) in stores
+        .iter()
+        .filter(|(_, store)| peers.has_access_list() && store.has_root_key())
+    {
+        for key in authors(store) {
+            let mut principals = peers.principals_of(&Holder::Key(key, None));
+            principals.retain(|(_, principal)| matches!(principal.kind(), Key | Allowed | Own));
+            let permits = principals
+                .iter()
+                .flat_map(|(_, principal)| principal.permits());
+            let may_write = store.grant_of(&key).is_some_and(|grant| !grant.is_empty());
+            if may_write && !store.is_granted_within(&key, &writable_paths(permits, name)) {
+                let message = format!(
+                    "the grant of {key} exceeds its rights in the access file, and other replicas accept its changes"
+                );
+                problems.push(
+                    Problem::new(ProblemKind::GrantUnlisted, message).in_store(name.as_str()),
+                );
+            }
+        }
+    }
+    problems
 }
 
 /// Returns the keys that have a grant. For a store without a root key, returns the keys that have written.

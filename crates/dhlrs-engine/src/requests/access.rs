@@ -177,7 +177,7 @@ impl Router<'_> {
                 ),
                 None => format!(
                     "{node} knows no grant of {key}, which has sent or relayed this write: run `dhlrs grant '//{name}' {key}` \
-                     at the node with the root key"
+                     at the node with the root key, and then `dhlrs evict` if the key keeps no replica"
                 ),
             };
             return Err(Refusal::new(kind, message));

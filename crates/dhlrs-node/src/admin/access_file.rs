@@ -116,7 +116,12 @@ impl AccessFile {
     }
 
     pub(super) fn admits(&self, key: PublicKey) -> bool {
-        self.source.unlimited.contains(&key) || self.text.of_key(key).next().is_some()
+        self.is_unlimited(key) || self.text.of_key(key).next().is_some()
+    }
+
+    /// Whether the key has its rights from outside the file.
+    pub(super) fn is_unlimited(&self, key: PublicKey) -> bool {
+        self.source.unlimited.contains(&key)
     }
 
     /// Returns all lines except the lines of expired invitations.

@@ -117,7 +117,7 @@ impl AccessText {
                 .find(|place| line.permit.covers(&place.store, &place.path))
             {
                 let message = format!(
-                    "nothing was removed, because {place} is a part of `{}`: remove that scope, and add the scopes that you want to keep",
+                    "nothing was removed, because {place} is a part of `{}`: remove that scope, or edit the access file to keep its other parts",
                     line.permit
                 );
                 return Err(Refusal::new(RefusalKind::Invalid, message));

@@ -1,13 +1,17 @@
-//! Adds stores to a running node, and finds the replicas and grants that correspond to a key's lines in the access
-//! file.
+//! Adds stores to a running node, and keeps the grants of a key in line with its rights in the access file.
+
+use std::time::Duration;
 
 use dhlrs_bag::Label;
 use dhlrs_feed::{Capability, EventId, Operations};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Path, Step, StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
-use dhlrs_wire::access::{JoinedStore, KeyLine, Permit, Right, Welcome, writable_paths};
+use dhlrs_wire::access::{
+    AccessChange, JoinedStore, KeyLine, Permit, Right, Welcome, writable_paths,
+};
 use dhlrs_wire::{Refusal, RefusalKind};
+use futures_util::future::join_all;
 use tokio::sync::oneshot;
 
 use crate::api::node_handle::NodeHandle;
@@ -15,6 +19,9 @@ use crate::api::store_handle::StoreHandle;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::error::{Error, NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
+
+/// How long a key keeps its removed rights at this node while its grants are being ended.
+const GRANT_END_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct RunningStores {
@@ -31,8 +38,8 @@ struct Replica {
     was_granted: bool,
     /// Whether the key's grant covers nothing outside of `writable`.
     is_granted_within: bool,
-    /// The path of the key's grant. `None`: the key has no open feed.
-    open_prefix: Option<Path<'static>>,
+    /// The key's present grant, as [`Store::grant_of`] returns it.
+    grant: Option<Capability>,
     is_revoked: bool,
     /// The newest control record. Set when a fork is the only thing that prevents this node from continuing the control
     /// log.
@@ -46,22 +53,48 @@ impl Replica {
         let newest = store
             .control_log()
             .and_then(|log| log.grants_of(&key).next_back());
-        let open = newest.filter(|(_, grant)| grant.close.is_none());
         Self {
             name,
             root: store.control_log().map(|log| *log.root()),
             was_granted: newest.is_some(),
             is_granted_within: store.is_granted_within(&key, &writable),
             writable,
-            open_prefix: open.and_then(|(_, grant)| {
-                Path::from_labels(grant.capability.prefix.iter().map(Label::as_str)).ok()
-            }),
+            grant: store.grant_of(&key),
             is_revoked: store.is_revoked(&key),
             stopped_at: store
                 .control_log()
                 .filter(|log| log.is_stopped_by_fork())
                 .map(|log| log.head()),
         }
+    }
+
+    fn has_empty_grant(&self) -> bool {
+        self.grant.as_ref().is_some_and(Capability::is_empty)
+    }
+
+    /// Returns the part of the key's grant that lies within `writable`. A grant has only one path, so the part is empty if
+    /// it would need several. `None`: the grant needs no change.
+    fn narrowed_grant(&self) -> Option<Capability> {
+        let grant = self
+            .grant
+            .as_ref()
+            .filter(|grant| !grant.is_empty() && !self.is_granted_within)?;
+        let prefix = prefix_of(grant)?;
+        let inside = Vec::from_iter(
+            self.writable
+                .iter()
+                .filter(|path| path.starts_with(&prefix)),
+        );
+        let narrowed = match inside[..] {
+            [path] => capability_for(path, grant.clone()),
+            _ => None,
+        };
+        narrowed.or_else(|| {
+            Some(Capability {
+                operations: Operations::NONE,
+                ..grant.clone()
+            })
+        })
     }
 }
 
@@ -155,7 +188,7 @@ impl RunningStores {
     }
 
     /// Grants a key write access to the store, or to the single path that its access lines allow. An existing grant is
-    /// left unchanged, even if it is restricted or revoked.
+    /// left unchanged, even if it is restricted or revoked, unless it is empty.
     pub(super) async fn welcome(
         &self,
         key: PublicKey,
@@ -170,10 +203,15 @@ impl RunningStores {
             let Some(right) = right_to(lines, &replica.name) else {
                 continue;
             };
-            let mut is_writable = right >= Right::Write || replica.is_granted_within;
-            if let (Some(_), false, [path]) =
-                (replica.root, replica.was_granted, &replica.writable[..])
-                && let Some(capability) = capability_for(path)
+            let is_empty = replica.has_empty_grant();
+            let mut is_writable = right >= Right::Write || replica.is_granted_within && !is_empty;
+            let limits = Capability {
+                operations: Operations::ALL,
+                ..replica.grant.unwrap_or_default()
+            };
+            if let (Some(_), [path]) = (replica.root, &replica.writable[..])
+                && (!replica.was_granted || is_empty)
+                && let Some(capability) = capability_for(path, limits)
             {
                 // Only the node with the root key can grant.
                 let granted = self.handle(&replica.name).grant(key, capability).await;
@@ -242,19 +280,63 @@ impl RunningStores {
         }
     }
 
-    /// Returns the stores in which a key's grant covers more than the access file lets the key write.
-    pub(super) async fn grants_beyond(
+    /// Revokes the grants of a key without lines, or narrows them to its lines, in the stores that `is_meant` selects.
+    /// Adds the outcomes to `change`.
+    ///
+    /// Call it before the engine gets the new rights and closes the key's link, so that a linked replica learns of it.
+    pub(super) async fn trim_grants(
         &self,
         key: PublicKey,
         lines: &[KeyLine],
-    ) -> Result<Vec<(String, PublicKey)>, Error> {
-        let replicas = self.replicas(key, lines).await?.into_iter();
-        let granted = replicas.filter(|replica| {
-            replica.was_granted && !replica.is_revoked && !replica.is_granted_within
+        is_meant: impl Fn(&StoreName) -> bool,
+        change: &mut AccessChange,
+    ) -> Result<(), Error> {
+        let mut replicas = self.replicas(key, lines).await?;
+        // A replaced key keeps its empty grant: see `retire`.
+        replicas.retain(|replica| {
+            is_meant(&replica.name)
+                && replica.was_granted
+                && !replica.is_revoked
+                && (change.has_changed || !replica.has_empty_grant())
         });
-        Ok(granted
-            .map(|replica| (replica.name.to_string(), key))
-            .collect())
+        let requests = replicas.iter().filter_map(|replica| {
+            let store = self.handle(&replica.name);
+            let (request, outcome) = if lines.is_empty() {
+                (
+                    store.revoke(key),
+                    (
+                        "is revoked permanently",
+                        "only a new key can get another grant",
+                    ),
+                )
+            } else {
+                let request = store.grant(key, replica.narrowed_grant()?);
+                (
+                    request,
+                    ("is narrowed", "`dhlrs control show` lists the grants"),
+                )
+            };
+            Some(async move {
+                (
+                    &replica.name,
+                    request.timeout(GRANT_END_TIME_MAX).await,
+                    outcome,
+                )
+            })
+        });
+        for (store, result, (outcome, hint)) in join_all(Vec::from_iter(requests)).await {
+            let subject = format!("the grant of the key in {store}");
+            change.has_changed |= result.is_ok();
+            change.notes.push(match result {
+                Ok(()) => (format!("{subject} {outcome}"), hint.to_owned()),
+                Err(error) => {
+                    tracing::warn!("the grant of {key} in {store} outlives its rights: {error}");
+                    change.grants.push((store.to_string(), key));
+                    (format!("{subject} remains"), error.message().to_owned())
+                }
+            });
+        }
+        Ok(())
     }
 
     /// Returns a store that these lines let the key write, but in which the root key has revoked the key.
@@ -281,9 +363,14 @@ impl RunningStores {
                 replica
                     .writable
                     .iter()
-                    .any(|path| !path.starts_with(prefix))
+                    .any(|path| !path.starts_with(&prefix))
             };
-            replica.open_prefix.as_ref().is_some_and(is_outside)
+            replica.has_empty_grant()
+                || replica
+                    .grant
+                    .as_ref()
+                    .and_then(prefix_of)
+                    .is_some_and(is_outside)
         });
         Ok(narrow.map(|replica| replica.name).collect())
     }
@@ -309,8 +396,12 @@ impl RunningStores {
     }
 }
 
-/// Returns the grant that corresponds to the right to write a path. `None`: a grant cannot express the path.
-fn capability_for(path: &Path<'_>) -> Option<Capability> {
+fn prefix_of(grant: &Capability) -> Option<Path<'static>> {
+    Path::from_labels(grant.prefix.iter().map(Label::as_str)).ok()
+}
+
+/// Returns the grant for a path, with the other restrictions of `limits`. `None`: a grant cannot express the path.
+fn capability_for(path: &Path<'_>, limits: Capability) -> Option<Capability> {
     let labels = path.steps().map(|step| match step {
         Step::Label(label) => Label::new(&label).ok(),
         _ => None,
@@ -319,11 +410,12 @@ fn capability_for(path: &Path<'_>) -> Option<Capability> {
     let operations = Operations::NAMED
         .into_iter()
         .map(|(_, operation)| operation)
+        .filter(|operation| limits.operations.has(*operation))
         .filter(|operation| path.is_root() || *operation != Operations::OTHER);
     Some(Capability {
         prefix: labels.collect::<Option<_>>()?,
         operations: operations.fold(Operations::NONE, Operations::and),
-        ..Capability::default()
+        ..limits
     })
 }
 

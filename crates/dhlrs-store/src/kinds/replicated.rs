@@ -195,7 +195,13 @@ impl Replicated {
         let Some(paths) = &met.writable else {
             return;
         };
-        let only_reads = !self.replica.is_granted_within(&met.neighbour.key, paths);
+        let key = &met.neighbour.key;
+        // A feed without rights must still acknowledge compaction points.
+        let is_empty = self
+            .replica
+            .grant_of(key)
+            .is_some_and(|grant| grant.is_empty());
+        let only_reads = !is_empty && !self.replica.is_granted_within(key, paths);
         if let Some(machine) = self.replica.machine_mut() {
             machine.set_reader(link, only_reads);
         }

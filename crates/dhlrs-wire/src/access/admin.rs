@@ -119,7 +119,7 @@ pub enum AdminReply {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessChange {
     pub has_changed: bool,
-    /// The grants that remain in force although the rights were removed, as pairs of store and key.
+    /// The grants that this node could not revoke or narrow along with the rights, as pairs of store and key.
     pub grants: Vec<(String, PublicKey)>,
     /// The outcome at each of the other cluster members.
     pub members: Vec<MemberOutcome>,

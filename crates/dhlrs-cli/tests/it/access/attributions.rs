@@ -38,6 +38,7 @@ fn office_with(names: &[&str]) -> Office {
                 office.key(name)
             ))
             .ok();
+        office.run(&format!("grant //prices {name}")).ok();
     }
     office
 }

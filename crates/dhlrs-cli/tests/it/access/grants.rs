@@ -71,7 +71,9 @@ fn the_events_of_a_copy_are_dropped_while_its_grant_exceeds_its_paths() {
         office.at(&van, "set //prices/tea 1").code == 0
     });
     until("the office refuses", || {
-        problems(&office.world, &office.node) == ["events_refused"]
+        let mut kinds = problems(&office.world, &office.node);
+        kinds.sort();
+        kinds == ["events_refused", "grant_unlisted"]
     });
     office.run("grant //prices van van").ok();
     until("the van writes", || {
@@ -139,10 +141,11 @@ fn one_command_shuts_a_node_out_and_the_log_names_its_admin() {
     assert_eq!(revoked(), [1, 1]);
     office.run("get //prices --identity lost").fails(3);
 
-    office.run("access rm sold").ok();
+    office.run("access rm sold offers").ok();
+    assert_eq!(revoked(), [1, 1]);
+    office.run("access rm sold prices").ok();
+    assert_eq!(revoked(), [2, 2]);
     says(&office.run("grant //prices sold"), 1, &["no key"]);
-    office.run("access rm sold offers --revoke").ok();
-    assert_eq!(revoked(), [1, 2]);
     assert_eq!(office.run("revoke //prices sold").err, "");
 
     office.run("evict //prices idle").ok();
@@ -169,7 +172,7 @@ fn one_command_shuts_a_node_out_and_the_log_names_its_admin() {
         format!("key boss/main has added: {lost}=lost/main write prices offers"),
         format!("key boss/main has removed: {lost}=lost/main write prices offers"),
         format!("store prices: key boss/main has granted {sold}=sold/main --bytes 900"),
-        format!("store offers: key boss/main has revoked {sold}"),
+        format!("store offers: this node has revoked {sold}"),
         format!("store prices: key boss/main has evicted {idle}=idle/main"),
         format!("an edit of the access file has added: {idle}=idle/main read offers"),
     ] {
@@ -214,7 +217,7 @@ fn a_linked_copy_learns_that_it_is_shut_out() {
     // The office sends no control record while it waits for the van's first state.
     office.run("wait //prices/tea 3 --timeout 60s").ok();
     office.run("sync //prices --timeout 60s").ok();
-    let done = office.run("access rm van --revoke");
+    let done = office.run("access rm van");
     assert_eq!(
         done.err.matches("revoked permanently").count(),
         1,
@@ -230,7 +233,11 @@ fn a_linked_copy_learns_that_it_is_shut_out() {
 
 /// Lists the node `NAME` at `node` with these rights, and starts it with a link to `node`.
 fn linked(office: &Office, node: &Server, name: &str, rights: &str, options: &str) -> Server {
-    let key = office.key(&format!("{name}/identity"));
+    let key = office
+        .world
+        .serve(&words(&format!("--name {name}/main --data {name}")))
+        .key
+        .clone();
     office
         .at(node, &format!("access add {key}={name} {rights}"))
         .ok();

@@ -86,10 +86,9 @@ fn shops_on_other_hosts_join_work_offline_and_are_shut_out() {
     network.run(HUB, "ip link set dev port1 up").ok();
     run(HUB, "wait //sales-1/tea 2 --timeout 60s").ok();
 
-    let revoke = run(HUB, "access rm shop2").ok();
+    run(HUB, "access rm shop2").ok();
     assert!(!run(HUB, "status").ok().contains("shop2"));
     stolen.says("the rights of the key were withdrawn");
-    network.run(HUB, &revoke.replace('\'', "")).ok();
     assert!(run(HUB, "control show //sales-2").ok().contains("revoked"));
     run(
         2,
@@ -169,12 +168,13 @@ fn an_invited_node_follows_its_rights_without_a_restart() {
     until("the file arrives", || {
         office.run("fetch //offers/a -").out == "pixels"
     });
-    assert_eq!(
-        office.run("access rm shop offers").ok(),
-        format!("dhlrs revoke '//offers' {}\n", shop.key)
-    );
+    assert_eq!(office.run("access rm shop offers").ok(), "");
     until("the shop refuses", || {
         office.at(&shop, "set //offers/b 1").code == 3
+    });
+    office.run("access add shop write offers").ok();
+    until("the shop writes again", || {
+        office.at(&shop, "set //offers/c 1").code == 0 && office.run("get //offers/c").code == 0
     });
 }
 
@@ -191,12 +191,8 @@ fn a_terminal_gets_the_qr_code() {
 #[test]
 fn a_revoked_key_does_not_use_up_an_invitation() {
     let office = Office::new();
-    let key = office
-        .join("found", &office.invite("shop --write prices"))
-        .key
-        .clone();
+    office.join("found", &office.invite("shop --write prices"));
     office.run("access rm shop").ok();
-    office.run(&format!("revoke //prices {key}")).ok();
     let invitation = office.invite("shop --write prices");
     // If the directory still had its replica, the node would generate a new key.
     fs::remove_dir_all(office.world.path("found/stores/prices")).unwrap();

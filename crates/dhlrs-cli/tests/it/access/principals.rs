@@ -288,9 +288,8 @@ fn a_removal_names_the_rights_that_it_cannot_end() {
     let node = with_all_callers(&world);
     let remove = |rest| run(&world, &node, &format!("access rm {rest}"));
     remove("ole main/b --revoke").ok();
-    let done = remove("ole main/a");
-    assert!(done.code == 0 && done.err.contains("token ole"), "{done:?}");
-    for rest in ["ole --revoke", "ole"] {
+    says(&remove("ole main/a"), 1, &["token ole keeps"]);
+    for rest in ["ole", "ole --revoke"] {
         says(&remove(rest), 1, &["token ole keeps", "--http-tokens"]);
         is_unlisted(&run(&world, &node, "status --identity ole"));
     }

@@ -193,7 +193,7 @@ fn a_start_finishes_a_replacement_from_each_of_its_steps() {
         office.kiosk().kill();
         let path = office.world.path("kiosk");
         let before =
-            ["identity", "joined"].map(|name| (path.join(name), path.with_file_name(name)));
+            ["identity", "joined"].map(|name| (path.join(name), path.with_extension(name)));
         before
             .iter()
             .for_each(|(file, saved)| _ = fs::copy(file, saved).unwrap());
