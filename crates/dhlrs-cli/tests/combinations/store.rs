@@ -108,6 +108,11 @@ impl Site {
         }
         site.start_all().await?;
         if case.store == Store::Rooted {
+            let (root, client) = (&site.peer().store, identity(CLIENT).key());
+            let grant = root.grant(client, Capability::default());
+            grant.timeout(PATIENCE).await?;
+            // The client has no replica, so compaction must not wait for it.
+            root.evict(client).timeout(PATIENCE).await?;
             let grant = site
                 .peer()
                 .store
