@@ -30,7 +30,8 @@ for (const hasRoot of [false, true]) {
     const refusal = /^this browser has the replica of anna\/main, and /;
 
     const join = await base.run("invite", "carl", "--read", "field");
-    assert.match(await open({ join }), refusal);
+    const namesBoth = "this browser has the replica of anna/main, and the invitation is for carl/main";
+    assert.equal(await open({ join }), namesBoth);
     tablet.goOffline({ onlyLinks: true });
     assert.match(await open({ join }), refusal);
     await tablet.goOnline();
@@ -41,6 +42,9 @@ for (const hasRoot of [false, true]) {
     for (const own of [undefined, tablet.link]) assert.equal(await open({ join: own }), "anna/main");
     await call(page, "set", "plots.east.trees", 8);
     await base.meets(page);
+
+    await base.run("access", "rm", "anna");
+    assert.match(await open({ join: await base.run("invite", "dora", "--write", "field") }), /anna\/main, and the invitation is for dora\/main/);
   });
 }
 

@@ -406,8 +406,9 @@ async fn keep_linked(
             }
             _ if is_twin => Some(twin.clone()),
             (Some(EndingKind::Myself), _) | (_, NodeErrorKind::Unreachable) => None,
-            (Some(EndingKind::WrongKey), _) => Some(format!(
-                "the process at {url} has a different secret, or is not a member of this cluster"
+            (Some(EndingKind::WrongKey | EndingKind::Denied), _) => Some(format!(
+                "the process at {url} has a different secret, or is not a member of this cluster. Without \
+                 $DHLRS_SECRET, all members must run as one user, on Linux"
             )),
             _ => Some(error.to_string()),
         };

@@ -65,7 +65,7 @@ impl AccessList {
 
     /// Makes the key of the node's user an admin if the list has none, so that nobody is locked out.
     pub(crate) fn ensure_admin(&mut self, user: PublicKey) {
-        if self.is_provisional || self.keys.values().any(|trust| trust.principal.is_admin()) {
+        if self.keys.values().any(|trust| trust.principal.is_admin()) {
             return;
         }
         let listed = self.keys.get(&user);

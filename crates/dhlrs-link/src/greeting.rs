@@ -24,7 +24,7 @@ use crate::{
 struct Refusal {
     kind: EndingKind,
     message: String,
-    /// The peer. `None`: the peer had not proven its identity yet.
+    /// The peer, if it has proven its identity, or has claimed the wrong key.
     peer: Option<Arc<Peer>>,
 }
 
@@ -159,12 +159,8 @@ impl Links {
         if let Side::Connected { keys, .. } = &connection.side
             && let Some(expected) = keys.first().filter(|_| !keys.contains(&peer.key))
         {
-            let key = peer.key;
-            let message = format!(
-                "key {key} answered, expected {expected}. If that node's `ready` line shows the new key, accept it with \
-                 ?key={key} in the URL"
-            );
-            return Err(Refusal::new(EndingKind::WrongKey, message));
+            let message = format!("key {} answered, expected {expected}", peer.key);
+            return Err(Refusal::new(EndingKind::WrongKey, message).of(&peer));
         }
         if let Some(reason) = self.config.admission.denies(&peer, connection.approach()) {
             return Err(self.not_admitted(&peer, reason));
@@ -218,8 +214,8 @@ impl Links {
         });
         handshake.agreed = resume;
         let claim = handshake.claim(Role::Accepting);
-        let signature = claim.map(|claim| claim.sign(Role::Accepting, &*self.signer));
-        let proof = signature.map(|signature| frame::auth(&signature, self.config.tenure));
+        let proof =
+            claim.map(|claim| claim.prove(Role::Accepting, self.config.tenure, &*self.signer));
         connection.answer([frame].into_iter().chain(proof).collect(), outputs);
     }
 
@@ -247,7 +243,7 @@ impl Links {
             );
         };
         let peer = theirs.peer.clone();
-        if let Err(err) = claim.verify(role.other(), &peer, signature, &*self.verifier) {
+        if let Err(err) = claim.verify(role.other(), &peer, (signature, tenure), &*self.verifier) {
             self.counters.bad_signatures += 1;
             if connection.is_lossy() {
                 return;
@@ -310,7 +306,7 @@ impl Links {
         connection.phase = Phase::Up(peer.clone());
         connection.repeat = None;
         if connected_by_us {
-            let proof = frame::auth(&claim.sign(role, &*self.signer), self.config.tenure);
+            let proof = claim.prove(role, self.config.tenure, &*self.signer);
             connection.outbox.put(proof.clone(), outputs);
             if additions.retransmission {
                 connection.repeat = Some(Repeat::new(vec![proof], now.monotonic_ms));

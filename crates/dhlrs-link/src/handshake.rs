@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use dhlrs_identity::{Domain, Signature, Signer, Verifier, VerifyError};
 
-use crate::Peer;
-use crate::frame::{Hello, Resume};
+use crate::frame::{self, Hello, Resume};
 use crate::noise::Initiator;
 use crate::seal::Seal;
+use crate::{KeyTenure, Peer};
 
 /// The domain of handshake signatures. A signature for another purpose is invalid here.
 const DOMAIN: Domain = Domain::new("dhlrs link 1 auth");
@@ -157,27 +157,33 @@ impl Transcript {
 }
 
 impl Claim {
-    pub(crate) fn sign(&self, role: Role, signer: &dyn Signer) -> Signature {
-        let (domain, bytes) = self.signed(role);
-        signer.sign(domain, &bytes)
+    /// Returns the AUTH frame.
+    pub(crate) fn prove(&self, role: Role, tenure: KeyTenure, signer: &dyn Signer) -> Bytes {
+        let (domain, bytes) = self.signed(role, tenure);
+        frame::auth(&signer.sign(domain, &bytes), tenure)
     }
 
     pub(crate) fn verify(
         &self,
         role: Role,
         peer: &Peer,
-        signature: &Signature,
+        (signature, tenure): (&Signature, KeyTenure),
         verifier: &dyn Verifier,
     ) -> Result<(), VerifyError> {
-        let (domain, bytes) = self.signed(role);
+        let (domain, bytes) = self.signed(role, tenure);
         verifier.verify(&peer.key, domain, &bytes, signature)
     }
 
-    fn signed(&self, role: Role) -> (&'static Domain, Vec<u8>) {
+    fn signed(&self, role: Role, tenure: KeyTenure) -> (&'static Domain, Vec<u8>) {
         let (domain, hashes) = match self {
             Self::Greetings(greetings) => (&DOMAIN, greetings.hashes()),
             Self::Seal(handshake_hash) => (&SEAL_DOMAIN, handshake_hash.to_vec()),
         };
-        (domain, [vec![role as u8], hashes].concat())
+        let tenure = match tenure {
+            KeyTenure::Ephemeral => vec![0],
+            KeyTenure::Lasting => vec![1],
+            KeyTenure::Rotating(other) => [&[2], &other.as_bytes()[..]].concat(),
+        };
+        (domain, [vec![role as u8], hashes, tenure].concat())
     }
 }

@@ -111,7 +111,8 @@ pub enum LinkOutput {
     Down {
         /// The connection.
         link: LinkId,
-        /// The peer at the other end. `None`: the peer had not proven its identity yet.
+        /// The peer at the other end. `None`: it had not proven its identity yet. After
+        /// [`WrongKey`](crate::EndingKind::WrongKey), it is the identity that the peer has claimed.
         peer: Option<Arc<Peer>>,
         /// Whether [`Up`](Self::Up) was emitted for this connection.
         was_up: bool,

@@ -165,13 +165,10 @@ fn respond(
         return Ok(());
     };
     let (seal, second) = noise::respond(secret, greetings, first)?;
-    let proof = Claim::Seal(seal.handshake_hash()).sign(Role::Accepting, signer);
+    let proof = Claim::Seal(seal.handshake_hash()).prove(Role::Accepting, tenure, signer);
     handshake.sealing = Sealing::agreed(&seal, frame);
     connection.outbox.seal_with(seal);
-    connection.answer(
-        vec![frame::key(&second), frame::auth(&proof, tenure)],
-        outputs,
-    );
+    connection.answer(vec![frame::key(&second), proof], outputs);
     Ok(())
 }
 

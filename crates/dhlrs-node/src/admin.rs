@@ -27,7 +27,7 @@ use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, KeyRights, Permit,
-    PermitPlace,
+    PermitPlace, Welcome,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
 use tokio::sync::{mpsc, watch};
@@ -370,7 +370,7 @@ impl Administration {
         };
         if has_changed {
             change.notes =
-                notes::of_edit(&self.stores.clone(), &self.file()?.text, caller, &asked).await?;
+                notes::of_edit(&self.stores.clone(), self.file()?, caller, &asked).await?;
         }
         if let AccessEdit::Remove { places, .. } = &asked {
             for key in narrowed {
@@ -542,11 +542,21 @@ impl Administration {
     async fn welcome(&mut self, key: PublicKey) -> Result<AdminReply, Error> {
         let lines = self.lines_of(key)?;
         if lines.is_empty() {
-            return Err(Refusal::new(
-                RefusalKind::Denied,
-                "the key has no line in the access file",
-            )
-            .into());
+            // An unused invitation learns only its name, so that a replica of another name can leave it unused.
+            let name = self
+                .file()?
+                .text
+                .of_key(key)
+                .find_map(|line| line.name.clone());
+            if name.is_none() {
+                let message = "the key has no line in the access file";
+                return Err(Refusal::new(RefusalKind::Denied, message).into());
+            }
+            return Ok(AdminReply::Welcome(Welcome {
+                name,
+                stores: Vec::new(),
+                lacks_grant: false,
+            }));
         }
         self.stores
             .welcome(key, &lines)

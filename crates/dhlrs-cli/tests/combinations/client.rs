@@ -17,7 +17,7 @@ use tokio::process::Command;
 use crate::Result;
 use crate::lists::document;
 use crate::model::Tree;
-use crate::store::Store;
+use crate::store::{Store, TOKEN, write_admin_key};
 use crate::waiting::{ensure, until};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_dhlrs");
@@ -129,6 +129,7 @@ impl Client {
     ) -> Result<Outcome> {
         let file = self.file("input");
         std::fs::write(&file, input)?;
+        write_admin_key(&self.file("identity"))?;
         let output = Command::new(PROGRAM)
             .args([
                 "--via",
@@ -176,7 +177,7 @@ impl Doors {
         body: &str,
     ) -> Result<Outcome> {
         let request = format!(
-            "{method} {url} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            "{method} {url} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
             body.len()
         );
         let mut may_be_applied = false;

@@ -10,7 +10,7 @@ use crate::client::{Outcome, read};
 use crate::content::bag;
 use crate::model::{RECORD, Write};
 use crate::run::Run;
-use crate::store::{HOME, Store, VISITOR, files, keep_key};
+use crate::store::{HOME, Store, VISITOR, files, keep_key, write_admin_key};
 use crate::waiting::{ensure, until};
 use crate::way_in::call;
 use crate::way_out::WayOut;
@@ -217,6 +217,7 @@ async fn end_restore(run: &mut Run) -> Result {
 
 async fn undo(run: &mut Run) -> Result {
     let (data, home) = (run.site.data(HOME), &run.site.home().store);
+    write_admin_key(&data.join("../admin"))?;
     let dhlrs = async |words: &[&str]| -> Result {
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_dhlrs"));
         let done = command

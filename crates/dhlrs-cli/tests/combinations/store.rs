@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs::{self, File};
+use std::io::Write;
 use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use dhlrs::cluster::{Cluster, ClusterConfig, Prepared};
 use dhlrs::feed::Capability;
-use dhlrs::http::{Listener, Options, router};
+use dhlrs::http::{Listener, Options, Tokens, router};
 use dhlrs::transport::{MemoryBus, MemoryLink};
 use dhlrs::{Identity, Node, NodeBuilder, NodeHandle, StoreAddress, StoreHandle, StoreOptions};
 use dhlrs_process_testkit::PATIENCE;
@@ -30,6 +32,8 @@ pub(crate) const PEER: usize = 1;
 /// A third replica, which only meets [`HOME`].
 pub(crate) const VISITOR: usize = 2;
 const CLIENT: usize = 3;
+const ADMIN: usize = 40;
+pub(crate) const TOKEN: &str = "the-token-of-the-combinations";
 /// In the cases with an odd seed, each node has such a file.
 const ACCESS_FILE: &str = "access";
 
@@ -168,7 +172,8 @@ impl Site {
         let url = urls.into_iter().find(|url| url.starts_with("ws:")).unwrap();
         let listener = Listener::bind("127.0.0.1:0".parse()?).await?;
         let (http, mut server) = (listener.address(), JoinSet::new());
-        server.spawn(listener.serve(router(node.clone(), Options::new().trust_all_callers())));
+        let tokens = Tokens::parse(&format!("{TOKEN} write nodes"))?;
+        server.spawn(listener.serve(router(node.clone(), Options::new().tokens(tokens))));
         self.members.insert(
             at,
             Member {
@@ -367,7 +372,19 @@ fn access_lines(at: usize) -> String {
             "{}=client write main/data\n",
             identity(CLIENT).key()
         )])
+        .chain([format!("{} admin\n", identity(ADMIN).key())])
         .collect()
+}
+
+/// Writes the key with which commands are admins of each node.
+pub(crate) fn write_admin_key(path: &Path) -> Result {
+    let mut file = File::options()
+        .write(true)
+        .create(true)
+        .mode(0o600)
+        .truncate(true)
+        .open(path)?;
+    Ok(file.write_all(format!("{:02x}", ADMIN + 20).repeat(32).as_bytes())?)
 }
 
 /// Writes the key of the home node into a data directory. The node has it from its program.

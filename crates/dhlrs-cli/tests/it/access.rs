@@ -275,6 +275,7 @@ fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
         site.dhlrs_at(member, &words("get shop/any/shop --identity anna"))
             .fails(3);
     }
+    let admin = format!("{} admin\n", site.world.dhlrs(&["key"]).ok().trim());
     members[2].signal("-KILL");
     let removed = site.dhlrs_at(&members[0], &["access", "rm", key.trim()]);
     says(&removed, 1, &["some members have not received"]);
@@ -287,6 +288,7 @@ fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
     assert_eq!(
         ["a", "b", "c"].map(|file| fs::read_to_string(site.world.path(file))
             .unwrap()
+            .replace(&admin, "")
             .replace(key.trim(), "KEY")),
         [
             "# removals KEY 1\n",
@@ -334,12 +336,11 @@ fn a_slip_in_an_edit_is_refused_or_noted() {
     assert!(add("read pricse").err.contains("has no store pricse"));
     office.run("--require-encryption access rm anna").ok();
     office.run("access list --identity anna").fails(3);
-    assert!(
-        office
-            .run(&format!("access add {} read main", office.key("identity")))
-            .err
-            .contains("no longer an admin")
-    );
+    office
+        .run(&format!("access add {} admin", office.key("boss")))
+        .ok();
+    let removed = office.run(&format!("access rm {}", office.key("identity")));
+    assert!(removed.err.contains("no longer an admin"), "{removed:?}");
 }
 
 #[test]

@@ -10,6 +10,7 @@ fn the_middle_node_relays_requests_to_the_far_nodes() {
     let middle = world.serve(&[
         "--name",
         "middle/main",
+        "--relay",
         "--connect",
         &left.url,
         "--connect",

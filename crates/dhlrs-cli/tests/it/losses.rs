@@ -80,19 +80,6 @@ fn a_resolver_whose_source_is_down_is_unreachable() {
 }
 
 #[test]
-fn a_listener_that_lets_everybody_in_says_so_beside_an_allow() {
-    let world = World::new();
-    let key = world.dhlrs(&["key"]).ok();
-    let notice = "accepts every program";
-    let server = world.serve(&["--allow", key.trim()]);
-    let done = server.terminate();
-    assert!(done.err.contains(notice), "{done:?}");
-    let server = world.serve(&["--allow", key.trim(), "--listen", "ws://0.0.0.0:0"]);
-    let done = server.terminate();
-    assert!(!done.err.contains(notice), "{done:?}");
-}
-
-#[test]
 fn a_limit_on_the_size_of_files_is_a_full_disk() {
     let world = World::new();
     let program = env!("CARGO_BIN_EXE_dhlrs");

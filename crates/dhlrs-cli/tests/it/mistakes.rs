@@ -353,7 +353,7 @@ fn keys_and_certificates_that_do_not_fit() {
     let url = closed.url.replace("0.0.0.0", "127.0.0.1");
     alone(
         &world,
-        &["get", "//main/a", "--via", &url],
+        &["get", "//main/a", "--via", &url, "--identity", "stranger"],
         (3, "denied", "", "--allow KEY"),
     );
 }

@@ -92,6 +92,10 @@ impl Peers {
         self.gate.is_own(key)
     }
 
+    pub(crate) const fn has_access_list(&self) -> bool {
+        self.gate.list.is_some()
+    }
+
     pub(crate) fn admits_key(&self, key: &PublicKey) -> bool {
         self.gate.allowed.admits_key(key) || self.gate.listed(key).is_some()
     }

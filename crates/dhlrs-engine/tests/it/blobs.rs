@@ -249,7 +249,7 @@ fn all_waiters_are_notified_when_a_blob_is_removed_during_its_download() {
 fn a_process_fetches_for_clients_and_not_for_other_processes() {
     let mut wires = line(3);
     let client = wires.client();
-    wires.link(0, client);
+    wires.link(client, 0);
     wires.wait(100);
     let content = content(9, 1);
     let id = keep(&mut wires, 2, &content);

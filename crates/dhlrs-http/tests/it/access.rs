@@ -52,16 +52,26 @@ async fn no_token_keeps_rules_from_reacting() {
 }
 
 #[tokio::test]
-async fn a_router_without_options_refuses_everything() {
+async fn a_router_without_options_admits_its_user_only_at_a_listener_that_knows_it() {
     let world = World::with(Options::new()).await;
-    for request in [
-        "GET /",
-        "GET /healthz",
-        "GET /v2/stores/main",
-        "PUT /v2/stores/main/a",
-    ] {
-        assert_eq!(world.ask(request, "1").await.status, 403, "{request}");
-    }
+    assert_eq!(world.ask("PUT /v2/stores/main/a", "1").await.status, 200);
+    let forwarded = ["X-Forwarded-Host: example.org"];
+    let answer = world
+        .ask_with("GET /v2/stores/main/a", &forwarded, "")
+        .await;
+    assert!(
+        answer.status == 401 && answer.body.contains("--http-tokens"),
+        "{answer:?}"
+    );
+
+    let router = dhlrs_http::router(&world.node, Options::new());
+    let nested = hyper_util::service::TowerToHyperService::new(router);
+    let request = axum::http::Request::get("/v2/stores/main/a").header("host", "localhost");
+    let request = request.body(axum::body::Body::empty()).unwrap();
+    let answer = hyper::service::Service::call(&nested, request)
+        .await
+        .unwrap();
+    assert_eq!(answer.status(), 401);
 }
 
 #[tokio::test]

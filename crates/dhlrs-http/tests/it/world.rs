@@ -44,7 +44,7 @@ pub(crate) struct Event {
 
 impl World {
     pub(crate) async fn new() -> Self {
-        Self::with(Options::new().trust_all_callers()).await
+        Self::with(Options::new()).await
     }
 
     /// The node `test/main`, with the owned store `main`, the replicated store `field` and the rule store `alarms`.

@@ -90,8 +90,8 @@ fn hello_and_key_are_plain_and_all_later_frames_are_sealed() {
         let frames = &world.ends[at].frames_sent;
         assert!(frames[0].windows(8).any(|bytes| bytes == b"dhlrs+s\x01"));
         assert_eq!((frames[1][1], frames[1].len()), (0, 2 + key_bytes));
-        // The kind, the number 0, and AUTH's 65 bytes with their tag.
-        assert_eq!((frames[2][1], frames[2].len()), (0, 2 + 65 + 16));
+        // The kind, the number 0, and AUTH's 66 bytes with their tag.
+        assert_eq!((frames[2][1], frames[2].len()), (0, 2 + 66 + 16));
     }
 }
 

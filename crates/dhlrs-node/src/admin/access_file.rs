@@ -36,8 +36,9 @@ pub(crate) struct AccessFile {
     pub(super) is_member: bool,
     /// Whether the file does not exist yet, because the member has yet to get the cluster's rights.
     pub(crate) is_awaited: bool,
-    /// The admin of a file that is not copied from another member. `None`: such a file is empty.
-    first_admin: Option<PublicKey>,
+    /// The key of the node's user, which is the admin of a file that is not copied from another member. `None`: such a
+    /// file is empty.
+    pub(super) first_admin: Option<PublicKey>,
 }
 
 #[derive(Debug)]

@@ -171,6 +171,7 @@ impl Dialer {
             peer,
             was_up,
         } = ended.await.ok()?;
+        let key = peer.as_ref().map(|peer| peer.key);
         if let Some(peer) = peer {
             if ending.kind == EndingKind::Duplicate {
                 self.linker
@@ -187,7 +188,7 @@ impl Dialer {
             EndingKind::Lost | EndingKind::Silent | EndingKind::Done
         );
         Some(Outcome::Ended {
-            error: self.refused(&ending),
+            error: self.refused(&ending, key),
             was_up,
             was_lost: was_up && is_loss,
         })
@@ -212,7 +213,7 @@ impl Dialer {
             .await;
     }
 
-    fn refused(&self, ending: &Ending) -> NodeError {
+    fn refused(&self, ending: &Ending, key: Option<PublicKey>) -> NodeError {
         let url = self.url.clone().without_key();
         let kind = match ending.kind {
             EndingKind::Denied => NodeErrorKind::Denied,
@@ -234,6 +235,9 @@ impl Dialer {
             (EndingKind::Myself, _) if !ending.is_twin() => {
                 ": this is the node's own listener; connect to the URL in another node's `ready` line"
             }
+            (EndingKind::WrongKey, _) if let Some(key) = key => &format!(
+                ": if that node's `ready` line shows the new key, accept it with ?key={key} in the URL"
+            ),
             _ => "",
         };
         NodeError::new(kind, format!("{url}: {ending}{hint}")).with_ending(ending.clone())

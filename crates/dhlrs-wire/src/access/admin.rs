@@ -39,6 +39,7 @@ pub enum AdminRequest {
         proof: Signature,
     },
     /// Asks for the caller's name and stores. A root-key node also writes any grants that the caller lacks.
+    /// An unused invitation gets only its name.
     Welcome,
     /// Asks for the principals that match a key, a name or a kind. With `None`, asks for the principals that have no
     /// line in the access file, if the node checks keys.

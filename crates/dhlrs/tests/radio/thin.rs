@@ -28,6 +28,7 @@ impl Plant {
             Node::builder(name.parse().unwrap())
                 .transport("line", line.clone())
                 .transport("cable", cable.clone())
+                .allow_any()
         };
         let hub = node("hub/main")
             .listen("line://far")

@@ -204,12 +204,12 @@ fn the_user_is_an_admin_only_while_the_file_has_none() {
     let boss = world.dhlrs(&["key", "--identity", "boss"]).ok();
     world.file("keys", "");
     let node = world.serve(&words("--access keys"));
-    run(
+    let added = run(
         &world,
         &node,
         &format!("access add {}=boss admin", boss.trim()),
-    )
-    .ok();
+    );
+    says(&added, 0, &["no longer an admin"]);
     says(
         &run(&world, &node, "status"),
         3,

@@ -41,7 +41,7 @@ fn shops_on_other_hosts_join_work_offline_and_are_shut_out() {
     let Some(network) = Network::new() else {
         return;
     };
-    let run = |host, line: &str| network.run(host, &format!("dhlrs {line}"));
+    let run = |host, line: &str| network.run(host, &format!("DHLRS_SECRET= dhlrs {line}"));
     let serve = |host, line: &str| {
         let node = Member::of(&mut network.command(host, &format!("exec dhlrs serve {line}")));
         node.ready();
@@ -53,9 +53,9 @@ fn shops_on_other_hosts_join_work_offline_and_are_shut_out() {
         "--name office/main --data office --access keys --root-key root --store prices=replicated --listen ws://127.0.0.1:7411 --listen ws://0.0.0.0:7412",
     );
     says(
-        &run(HUB, "status --via ws://127.0.0.1:7412"),
+        &run(HUB, "status --via ws://127.0.0.1:7412 --identity stranger"),
         3,
-        &["--listen ws://127.0.0.1:PORT"],
+        &["dhlrs access add"],
     );
     run(HUB, "set //prices/tea 4").ok();
     let [_first, offline, stolen] = [0, 1, 2].map(|shop| {

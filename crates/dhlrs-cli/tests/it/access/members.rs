@@ -17,10 +17,11 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
         let key = site.world.dhlrs(&["key", "--identity", name]).ok();
         format!("{}={name}/main", key.trim())
     });
+    let admin = format!("{} admin", site.world.dhlrs(&["key"]).ok().trim());
     let start = |file: &str| {
         site.world.file(
             file,
-            format!("{gone} write shop\n{back} admin\n{less} write shop/x shop/y\n"),
+            format!("{admin}\n{gone} write shop\n{back} admin\n{less} write shop/x shop/y\n"),
         );
         start(&site, file)
     };
@@ -59,7 +60,11 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
     };
     c.says("rights of new/main");
     until("all report it", || [&a, &b, &c].iter().all(differs));
-    let mut kept = [format!("{back} read shop"), format!("{less} write shop/x")];
+    let mut kept = [
+        admin.clone(),
+        format!("{back} read shop"),
+        format!("{less} write shop/x"),
+    ];
     kept.sort();
     assert_eq!(lines(&c), kept);
     run(&c, "set shop/any/shop/x 1 --identity gone").fails(3);

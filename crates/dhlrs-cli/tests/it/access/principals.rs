@@ -39,10 +39,7 @@ fn a_removed_key_stays_out_until_it_is_added_again() {
 #[test]
 fn only_a_missing_file_gets_a_first_admin() {
     let world = World::new();
-    world.file(
-        "node.toml",
-        "require-auth = true\naccess = 'keys'\ndata = 'data'",
-    );
+    world.file("node.toml", "access = 'keys'\ndata = 'data'");
     let start = || world.serve(&["--config", "node.toml"]);
     let key = world.dhlrs(&["key"]).ok();
     assert_eq!(
@@ -51,7 +48,7 @@ fn only_a_missing_file_gets_a_first_admin() {
     );
     world.file("keys", "");
     let node = start();
-    is_unlisted(&run(&world, &node, "status"));
+    assert_eq!(run(&world, &node, "access list").ok(), "");
     run(&world, &node, "access list --identity data/identity").ok();
 }
 
@@ -83,7 +80,18 @@ fn a_key_waits_for_a_member_that_has_no_access_file_yet() {
     };
     let first = start();
     first.says("start 1 more");
-    let wait = |timeout| ["wait", "shop/any/shop", "--timeout", timeout].map(str::to_owned);
+    let kim = site.world.dhlrs(&words("key --identity kim")).ok();
+    let wait = |timeout| {
+        [
+            "wait",
+            "shop/any/shop",
+            "--identity",
+            "kim",
+            "--timeout",
+            timeout,
+        ]
+        .map(str::to_owned)
+    };
     let waiting = |timeout| {
         site.world
             .command(&wait(timeout))
@@ -97,16 +105,17 @@ fn a_key_waits_for_a_member_that_has_no_access_file_yet() {
             .err
             .contains("admits only the cluster's key")
     });
+    site.world
+        .file("keys", format!("{} read shop\n", kim.trim()));
     let _second = start();
     Done::of(patient).ok();
 }
 
 #[test]
-fn require_auth_refuses_options_that_admit_all_or_none() {
+fn require_auth_refuses_options_that_admit_all() {
     let site = Site::new();
     let cluster = format!("--cluster shop --peer {}", site.peers()[0]);
     for (options, said) in [
-        ("", "add --access"),
         ("--allow any", "cannot be combined with"),
         (&cluster, "DHLRS_SECRET"),
     ] {
@@ -126,6 +135,7 @@ fn with_require_auth_a_cluster_admits_only_its_secret() {
     });
     let url = members[1].ready().1;
     let mut set = site.world.command(&["set", "//shop/a", "1", "--via", &url]);
+    set.env("DHLRS_IDENTITY", "stranger");
     is_unlisted(&Done::of(set.spawn().unwrap()));
     set.args(["--timeout", "60s"])
         .env_remove("DHLRS_IDENTITY")
@@ -154,20 +164,20 @@ fn with_require_auth_a_dialled_url_gives_no_right() {
 #[test]
 fn the_start_and_the_status_name_callers_without_a_line() {
     let world = World::new();
-    for (option, is_open) in [("--require-auth", false), ("", true)] {
-        let node = world.serve(&words(&format!(
-            "--access keys --http 127.0.0.1:0 {option}"
-        )));
-        let status = run(&world, &node, "status").ok();
-        for text in [status, node.terminate().err] {
-            for part in ["every caller over HTTP", "every unlisted key|every program"] {
-                assert_eq!(
-                    part.split('|').any(|words| text.contains(words)),
-                    is_open,
-                    "{text}"
-                );
-            }
-        }
+    let key = world.dhlrs(&words("key --identity pump")).ok();
+    let node = world.serve(&words(&format!(
+        "--access keys --http 127.0.0.1:0 --allow {key}"
+    )));
+    let status = run(&world, &node, "status").ok();
+    for text in [status, node.terminate().err] {
+        assert!(
+            text.contains(&format!("--allow {}, to read and write", key.trim())),
+            "{text}"
+        );
+        assert!(
+            !text.contains("own user") && !text.contains("HTTP caller"),
+            "{text}"
+        );
     }
 }
 
@@ -203,10 +213,17 @@ fn check_names_the_right_and_its_line() {
             "read: jwt ole",
         ),
         ("pump //main", "write: --allow"),
-        ("loopback //main", "admin: every unlisted key at ws://"),
     ] {
         let said = run(&world, &node, &format!("access check {question}")).ok();
         assert!(said.starts_with(answer), "{question}: {said}");
+    }
+    let plain = world.serve(&["--name", "plain/main", "--connect", &node.url]);
+    for (name, answer) in [
+        ("loopback", "admin: the node's own user at ws://"),
+        ("dialled", "may only sync"),
+    ] {
+        let said = run(&world, &plain, &format!("access check {name} //main")).ok();
+        assert!(said.contains(answer), "{said}");
     }
     run(&world, &node, "access check anonymous //main").fails(1);
     run(&world, &node, "access check till //main --identity ida").fails(3);
@@ -239,7 +256,7 @@ fn a_second_right_in_the_line_of_a_token_is_refused() {
 }
 
 #[test]
-fn only_a_first_install_of_the_package_requires_auth() {
+fn only_a_first_install_of_the_package_gets_an_access_file() {
     let world = World::new();
     world.file(
         "postinst",
@@ -266,7 +283,7 @@ fn only_a_first_install_of_the_package_requires_auth() {
     world.file("etc/dhlrs/node.toml", "access = \"staff\"\n");
     configure("");
     let options = std::fs::read_to_string(options).unwrap();
-    assert!(options.ends_with("=\"--require-auth\"\n"), "{options}");
+    assert!(options.ends_with("=\"\"\n"), "{options}");
 }
 
 /// A node with the key and the token `ole`, and with JWTs.

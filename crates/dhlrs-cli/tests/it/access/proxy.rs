@@ -114,12 +114,12 @@ impl Proxied {
 }
 
 #[test]
-fn with_require_auth_a_stranger_gets_nothing() {
+fn with_an_access_file_a_stranger_gets_nothing() {
     if skip_without(&["nginx"]) {
         return;
     }
     for (tokens, with_token) in [("", 401), ("--http-tokens tokens", 200)] {
-        let site = Proxied::start(&format!("--require-auth --access keys {tokens}"));
+        let site = Proxied::start(&format!("--access keys {tokens}"));
         for route in ["silent", "visible", "link"] {
             assert!(site.admits("identity", route), "{route}");
             assert!(!site.admits("stranger", route), "{route}");
@@ -140,11 +140,11 @@ fn with_require_auth_a_stranger_gets_nothing() {
 }
 
 #[test]
-fn with_an_access_file_a_visible_proxy_is_not_local() {
+fn only_a_silent_proxy_of_the_own_user_passes_and_only_without_an_access_file() {
     if skip_without(&["nginx"]) {
         return;
     }
-    for (options, expected) in [("--access keys", [true, false]), ("", [true, true])] {
+    for (options, expected) in [("--access keys", [false, false]), ("", [true, false])] {
         let site = Proxied::start(options);
         assert_eq!(
             ["silent", "visible"].map(|route| site.admits("stranger", route)),

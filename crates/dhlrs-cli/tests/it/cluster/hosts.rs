@@ -180,5 +180,10 @@ fn beyond_loopback_a_member_and_its_clients_need_the_secret() {
     member.ready();
     let status = "dhlrs status --via ws://10.77.0.1:5001";
     network.run(1, status).ok();
-    assert_ne!(network.run(1, &format!("DHLRS_SECRET= {status}")).code, 0);
+    assert_ne!(
+        network
+            .run(1, &format!("DHLRS_SECRET= {status} --identity stranger"))
+            .code,
+        0
+    );
 }

@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use dhlrs::{Identity, Node, NodeErrorKind, StoreHandle};
-use dhlrs_process_testkit::PATIENCE;
+use dhlrs_process_testkit::{PATIENCE, until_async};
 
 use super::{NODE_REQUESTS, OF_OWNED_STORES, OF_REPLICAS, REQUESTS, client, links, user, verdict};
 use crate::access::callers::status;
@@ -31,6 +31,9 @@ const HEADERS: [&str; 5] = [
 
 /// The requests of a dialled peer that pass, and only at a replicated store. Its own replica has the same answers.
 const OF_SYNC: &[&str] = &["download", "conflicts", "policies", "grants"];
+
+/// These requests pass the check of rights, and then fail at a node without an access file.
+const NEED_A_FILE: &[&str] = &["welcome", "enrol again"];
 
 #[tokio::test]
 async fn only_the_own_user_gets_in_by_its_address() {
@@ -135,7 +138,10 @@ async fn a_dialled_peer_and_those_behind_it_only_sync() {
                 }
             }
             let store = caller.remote(&"spoke/main/main".parse().unwrap());
-            for &(name, _, allowing) in NODE_REQUESTS.iter().filter(|row| row.0 != "welcome") {
+            for &(name, _, allowing) in NODE_REQUESTS
+                .iter()
+                .filter(|row| !is_trusted || !NEED_A_FILE.contains(&row.0))
+            {
                 if let Some(outcome) = links::at_node(&store, name).await {
                     let is_passed = verdict(name, outcome).unwrap();
                     passed.push(("", name, is_passed, is_trusted && allowing.contains('u')));
@@ -169,12 +175,8 @@ async fn a_node_relays_between_the_peers_that_it_dials_only_if_told() {
         let middle = relay.into_iter().fold(middle, dhlrs::NodeBuilder::relay);
         let middle = middle.start().await.unwrap();
         let at = "till/main/main".parse().unwrap();
-        middle
-            .remote(&at)
-            .set("sum", 7)
-            .timeout(PATIENCE)
-            .await
-            .unwrap();
+        let is_linked = async || middle.remote(&at).set("sum", 7).await.is_ok();
+        until_async("the till is linked", is_linked).await;
         guest.connected(PATIENCE).await.unwrap();
         // An answer follows the announcements on its link.
         guest.status_of(Some(middle.name())).await.unwrap();
@@ -198,7 +200,7 @@ async fn serve(world: &World, line: &str) -> Server {
     if line.contains("--connect") {
         let hub = "hub/main".parse().unwrap();
         let is_linked = async || probe.status_of(Some(&hub)).await.is_ok();
-        dhlrs_process_testkit::until_async("the hub is linked", is_linked).await;
+        until_async("the hub is linked", is_linked).await;
     }
     node
 }
