@@ -348,6 +348,9 @@ impl Administration {
 
     async fn edit(&mut self, caller: PublicKey, edit: AccessEdit) -> Result<AccessChange, Error> {
         let asked = edit.clone();
+        if let AccessEdit::Remove { holder, places } = &edit {
+            self.check_final_removal(holder, places).await?;
+        }
         let admin = self.name_of(caller)?;
         let editing = self.file()?.edit(&admin, move |text| match &edit {
             AccessEdit::Add { holder, permits } => {
@@ -378,6 +381,29 @@ impl Administration {
             }
         }
         Ok(change)
+    }
+
+    /// Refuses a removal that may mean a narrowing, if it would revoke a grant for good.
+    async fn check_final_removal(
+        &mut self,
+        holder: &Holder,
+        places: &[PermitPlace],
+    ) -> Result<(), Error> {
+        let stores = self.stores.clone();
+        let text = &self.file()?.text;
+        let Some(scope) = text.unnamed_last_scope(holder, places) else {
+            return Ok(());
+        };
+        for key in text.keys(holder) {
+            if stores.has_grant(key).await? {
+                let message = format!(
+                    "nothing was removed, because {scope} would go too, and the key would be revoked permanently. To \
+                     do that, name no scope. To keep {scope}, edit the access file, and narrow the grant with `dhlrs grant`"
+                );
+                return Err(Refusal::new(RefusalKind::Invalid, message).into());
+            }
+        }
+        Ok(())
     }
 
     /// Makes the grants of a key follow the removal of these scopes. Empty: all stores.

@@ -143,8 +143,8 @@ pub struct Replication {
 pub struct ControlKeeper {
     /// Signs with the root key.
     pub signer: Arc<dyn Signer>,
-    /// The keys of neighbours that may send control requests to the root-key node. Callers from the same machine are
-    /// always allowed.
+    /// The keys of neighbours that may send control requests to the root-key node. Admins of the node are always
+    /// allowed.
     pub admins: Vec<PublicKey>,
     /// How long compaction waits for an author before the root-key node closes the author's feed, in ms. `None`:
     /// authors are never evicted automatically.
@@ -161,7 +161,7 @@ pub struct ControlKeeper {
 }
 
 impl ControlKeeper {
-    /// Returns the default configuration for a root key: only callers from the same machine may send control requests,
+    /// Returns the default configuration for a root key: only admins of the node may send control requests,
     /// and authors are never evicted automatically.
     #[must_use]
     pub fn new(signer: Arc<dyn Signer>) -> Self {

@@ -26,7 +26,7 @@ pub struct Caller {
     pub neighbour: Option<PublicKey>,
     /// Whether the neighbour itself makes the request, rather than relaying another process's request.
     pub is_neighbour: bool,
-    /// Whether the caller runs on the same machine, or has the rights of such a caller.
+    /// Whether the caller is an admin of the node.
     pub is_here: bool,
 }
 

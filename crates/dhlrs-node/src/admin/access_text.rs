@@ -117,13 +117,35 @@ impl AccessText {
                 .find(|place| line.permit.covers(&place.store, &place.path))
             {
                 let message = format!(
-                    "nothing was removed, because {place} is a part of `{}`: remove that scope, or edit the access file to keep its other parts",
+                    "nothing was removed, because {place} is a part of `{}`: to keep its other parts, edit the access file, and narrow any grant with `dhlrs grant`",
                     line.permit
                 );
                 return Err(Refusal::new(RefusalKind::Invalid, message));
             }
         }
         Ok(keys)
+    }
+
+    /// Returns a scope that a removal does not name, but would take with the holder's last line. Such a removal was
+    /// probably meant to narrow the rights.
+    pub(super) fn unnamed_last_scope(
+        &self,
+        holder: &Holder,
+        places: &[PermitPlace],
+    ) -> Option<&PermitPlace> {
+        let keys = self.keys(holder);
+        let mut rest = self.clone();
+        if places.is_empty()
+            || rest.remove(holder, places).is_err()
+            || rest.lines().any(|line| keys.contains(&line.key))
+        {
+            return None;
+        }
+        let lines = self.lines().filter(|line| keys.contains(&line.key));
+        let held = Vec::from_iter(lines.flat_map(|line| &line.permit.places));
+        let is_wider_held = places.iter().any(|place| held.contains(&place));
+        held.into_iter()
+            .find(|place| is_wider_held && !places.contains(place))
     }
 
     /// Adds an invitation, replacing any open invitation of the same name. If a key already uses the name, only the

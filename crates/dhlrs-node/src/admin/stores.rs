@@ -228,6 +228,11 @@ impl RunningStores {
         Ok(welcome)
     }
 
+    pub(super) async fn has_grant(&self, key: PublicKey) -> Result<bool, Error> {
+        let replicas = self.replicas(key, &[]).await?;
+        Ok(replicas.iter().any(|replica| replica.grant.is_some()))
+    }
+
     /// Ends the feeds of a key that its replica no longer uses, so that compaction does not wait
     /// for them. The old replica still has the secret, so any new feed of the key gets no rights.
     /// Revoking the key instead would turn all writes of the old replica into drafts.

@@ -179,3 +179,77 @@ fn an_edit_by_hand_leaves_the_grant_as_a_problem() {
     );
     assert!(!has_problem(&office));
 }
+
+#[test]
+fn a_new_grant_of_a_key_without_a_replica_holds_at_every_replica() {
+    let office = Office::new();
+    let (hub, clerk) = (office.hub(), office.key("clerk"));
+    office
+        .at(&hub, &format!("access add {clerk} write prices"))
+        .ok();
+    // A write of an equal value is no change, and passes.
+    let mut values = 0..;
+    let mut writes = |path: &str| {
+        let value = values.next().unwrap();
+        office
+            .at(
+                &hub,
+                &format!("set //prices/{path} {value} --identity clerk"),
+            )
+            .code
+            == 0
+    };
+    for line in [
+        "access add KEY write prices/fruit prices/nuts",
+        "grant //prices KEY fruit",
+        "grant //prices KEY",
+        "evict //prices KEY",
+    ] {
+        office.run(&line.replace("KEY", &clerk)).ok();
+    }
+    until("the wider grant is there", || writes("nuts.pecan"));
+    office.run(&format!("access rm {clerk} prices/nuts")).ok();
+    until("the grant is narrowed", || {
+        !writes("nuts.pecan") && writes("fruit.fig")
+    });
+}
+
+#[test]
+fn the_key_from_before_a_rejoin_writes_nowhere() {
+    let office = Office::new();
+    let hub = office.hub();
+    let kiosk = office.kiosk_behind(&hub, "--write prices");
+    office.gets_write(&kiosk, "figs");
+    kiosk.kill();
+    std::fs::copy(
+        office.world.path("kiosk/identity"),
+        office.world.path("former"),
+    )
+    .unwrap();
+    let write = || office.at(&hub, "set //prices/figs 9 --identity former");
+    until("the hub knows the grant", || write().code == 0);
+    let _kiosk = office.join("kiosk", &office.invite("kiosk --write prices"));
+    until("the hub refuses the key", || {
+        write().err.contains("knows no grant")
+    });
+}
+
+#[test]
+fn a_removal_that_looks_like_a_narrowing_revokes_nothing() {
+    let office = Office::new();
+    let kiosk = office.join("kiosk", &office.invite("kiosk --write prices"));
+    office.gets_write(&kiosk, "figs");
+    office.run("access add kiosk write prices/fruit").ok();
+    let before = office.file();
+    says(
+        &office.run("access rm kiosk prices"),
+        3,
+        &["nothing was removed", "prices/fruit", "dhlrs grant"],
+    );
+    assert_eq!(office.file(), before);
+    says(
+        &office.run("access rm kiosk prices prices/fruit"),
+        0,
+        &["revoked permanently"],
+    );
+}

@@ -42,10 +42,8 @@ impl Replicated {
             Refusal::new(RefusalKind::NotGranted, message)
         })?;
         if !caller.may_decide(&keeper.admins) {
-            let message = "the control log can be changed only by an admin: a key that --admin lists, an admin in the --access \
-             file, or a client on the same machine that connects to a listener on loopback. A listener on all \
-             addresses does not count as loopback: add --listen ws://127.0.0.1:PORT with another port, and connect \
-             there";
+            let message = "only an admin can change the control log: a key that --admin lists, an admin in the --access \
+             file or, without that file, the node's own user. The admin must connect directly";
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         let ends = match &request {
@@ -63,9 +61,7 @@ impl Replicated {
                 self.grant(cx, now, author, capability, out)?;
             }
             ControlRequest::Revoke { author } => self.revoke(cx, now, author, out)?,
-            ControlRequest::Evict { author } => {
-                self.end_feed_of(cx, now, &author, CloseReason::Evicted, out)?;
-            }
+            ControlRequest::Evict { author } => self.evict(cx, now, author, out)?,
             ControlRequest::Adopt { number, id } => self.adopt(cx, now, number, id, out)?,
         }
         Ok(Reply::Done)
@@ -98,12 +94,37 @@ impl Replicated {
         if grant.close.is_none() && grant.capability == capability {
             return Ok(());
         }
+        let is_evicted = grant
+            .close
+            .is_some_and(|close| close.why == CloseReason::Evicted);
         // The author receives the new grant with its next feed, which it requests as soon as it learns that its current
         // feed is closed.
         self.end_feed_of(cx, now, &author, CloseReason::Capability, out)?;
         self.replica.promised.insert(author, capability.clone());
         self.merge_alone(cx, now, Merged::Promised { author, capability });
+        if is_evicted {
+            self.evict(cx, now, author, out)?;
+        }
         Ok(())
+    }
+
+    fn evict(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        author: PublicKey,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        // An author without a replica never asks for a feed, so the other replicas would never learn its new grant.
+        if let Some(capability) = self.replica.promised.get(&author).cloned() {
+            let record = ControlRecord::Open {
+                author,
+                capability,
+                nonce: 0,
+            };
+            self.record(cx, now, record, out)?;
+        }
+        self.end_feed_of(cx, now, &author, CloseReason::Evicted, out)
     }
 
     fn revoke(
