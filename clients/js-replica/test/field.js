@@ -19,12 +19,15 @@ const TEST_MS_MAX = 600_000;
 /** Firefox reports a cut WebSocket as it does an exception of the page. */
 const LINE_FAILURE = /establish a connection to the server at ws:|was interrupted while the page was loading/;
 
+/** The token with which a test uses the HTTP API of a base. */
+export const TOKEN = "the-token-of-the-field-tests";
+
 export class Base extends TestNode {
   #phones = [];
 
   /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`. */
   static async start(t, { hasRoot = false, store = "field=replicated", options = [], files } = {}) {
-    const own = `--name base/main --data data --store ${store} --access keys --http-files app`.split(" ");
+    const own = `--name base/main --data data --store ${store} --access keys --http-tokens tokens --http-files app`.split(" ");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
     const late = setTimeout(() => base.#phones.forEach((phone) => phone.end()), TEST_MS_MAX);
@@ -35,6 +38,7 @@ export class Base extends TestNode {
     });
     cpSync(join(WEB, "field-app"), join(base.folder, "app"), { recursive: true, preserveTimestamps: true });
     writeFileSync(join(base.folder, "app/empty.html"), "<!doctype html>");
+    writeFileSync(join(base.folder, "tokens"), `${TOKEN} write\n`, { mode: 0o600 });
     if (files) {
       cpSync(files, base.folder, { recursive: true });
       // Git keeps no permissions.
@@ -42,7 +46,7 @@ export class Base extends TestNode {
     }
     if (hasRoot) await base.run("key", "--identity", "root.key");
     await base.start();
-    base.field = connect(base.url).store("field");
+    base.field = connect(base.url, { token: TOKEN }).store("field");
     return base;
   }
 

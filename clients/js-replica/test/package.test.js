@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 import * as client from "../../js/src/index.js";
-import { Base, WEB, call, eventually, shows } from "./field.js";
+import { Base, WEB, call, eventually, shows, TOKEN } from "./field.js";
 
 /** Calls each method, and returns the results without the parts that differ between copies. */
 async function tour(store, { Decimal, Timestamp, formatDocument }) {
@@ -47,7 +47,7 @@ async function tour(store, { Decimal, Timestamp, formatDocument }) {
 test("a copy answers as a store of connect does", async (t) => {
   const base = await Base.start(t, { options: ["--store", "other=replicated"] });
   const page = await (await base.phone("anna")).tab();
-  assert.deepEqual(await page.evaluate(`(${tour})(field, dhlrs)`), await tour(client.connect(base.url).store("other"), client));
+  assert.deepEqual(await page.evaluate(`(${tour})(field, dhlrs)`), await tour(client.connect(base.url, { token: TOKEN }).store("other"), client));
   await base.meets(page);
   assert.equal(await call(page, "freeSpace"), 10);
   const reads = await page.evaluate(async () => {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { launch, newTab } from "../../../crates/dhlrs-http/tests/page/browser.js";
 import { app, drawnPhoto, enter, joinAgain, save } from "./app.js";
-import { Base, call, shows } from "./field.js";
+import { Base, call, shows, TOKEN } from "./field.js";
 
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 900 } };
 /** The time for thumbnails to load, and for flashes to fade. */
@@ -26,6 +26,7 @@ test("screenshots", async (t) => {
   const [base, browser] = await Promise.all([Base.start(t, { hasRoot: true }), launch()]);
   t.after(() => browser.close());
   const inspector = await newTab(browser, base.url);
+  await inspector.setExtraHTTPHeaders({ Authorization: `Bearer ${TOKEN}` });
   await inspector.goto(base.url);
   const phones = [await base.phone("anna"), await base.phone("ben")];
   const [anna, ben] = await Promise.all(phones.map(app));

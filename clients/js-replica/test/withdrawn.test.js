@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { connect } from "../../js/src/index.js";
-import { Base, call, eventually } from "./field.js";
+import { Base, call, eventually, TOKEN } from "./field.js";
 
 /** A phone with the stores `field` and `depot`, which has one unsent change when `field` is taken from it. */
 async function withdrawn(t, hasRoot) {
@@ -63,7 +63,7 @@ for (const hasRoot of [false, true]) {
     await assert.rejects(call(other, "get", "gate"), { kind: "no_store" });
     await assert.rejects(phone.tab(other), /does not include the store field/);
     await page.evaluate(() => self.depot.set("spades", 3).then(() => self.depot.sync()));
-    assert.equal(await connect(base.url).store("depot").get("spades"), 3);
+    assert.equal(await connect(base.url, { token: TOKEN }).store("depot").get("spades"), 3);
 
     await giveBack(base, phone);
     await eventually(() => phone.open(page));

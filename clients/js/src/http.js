@@ -1,7 +1,7 @@
 // One request, and its failures as errors.
 
 import { DhlrsError } from "./errors.js";
-import { exchange, fetchKind } from "./node-http.js";
+import { exchange, fetchKind, withoutProxy } from "./node-http.js";
 import { parseTyped } from "./values.js";
 import { warnOfNotes } from "./warnings.js";
 
@@ -52,7 +52,7 @@ export class Http {
   #prefix;
   #bearer;
   #timeoutMs;
-  #fetchOptions;
+  #isOnLoopback;
 
   /**
    * @param {string | URL} url
@@ -66,8 +66,7 @@ export class Http {
       throw new TypeError("the URL of a node must be http://HOST:PORT or https://HOST:PORT, without a user name");
     }
     this.#prefix = pathname.replace(/\/$/, "");
-    // Bun would send the token for a node on loopback to a proxy of the environment.
-    this.#fetchOptions = { ...FETCH_OPTIONS, ...(LOOPBACK.test(this.#url.hostname) && { proxy: false }) };
+    this.#isOnLoopback = LOOPBACK.test(this.#url.hostname);
     this.#bearer = bearer;
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
@@ -137,7 +136,7 @@ export class Http {
         mayHaveActed = isWrite && !isLean;
         const answer = await (isLean
           ? exchange(this.#url, url, init, (isOk) => (isOk ? this.answerBytesMax : ERROR_BYTES_MAX), () => (mayHaveActed = isWrite))
-          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...this.#fetchOptions }));
+          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...FETCH_OPTIONS, ...(this.#isOnLoopback && withoutProxy()) }));
         mayHaveActed &&= answer.status !== 401;
         return answer;
       }, { isRepeatable, isWrite, signal: stop.signal, callers });

@@ -27,6 +27,16 @@ export function fetchKind() {
   return examined.kind;
 }
 
+/** @type {unknown} */
+let direct;
+
+/** The options of `fetch` that keep a request from the proxy of the environment. Bun uses that by default, and Node on request. */
+export function withoutProxy() {
+  const ofEnvironment = DISPATCHERS.map((name) => Object(globalThis)[name]).find((it) => it?.constructor.name === "EnvHttpProxyAgent");
+  if (!ofEnvironment) return { proxy: false };
+  return { dispatcher: (direct ??= new ofEnvironment.constructor({ noProxy: "*" })) };
+}
+
 /** @param {any} dispatcher Any doubt counts as a replacement. */
 function isDefault(dispatcher) {
   if (dispatcher === undefined) return true;

@@ -71,6 +71,23 @@ test("a program's own dispatcher gets each call", async (t) => {
   assert.deepEqual(requests.map(usesFetch), [true, true]);
 });
 
+test("a call to loopback avoids the proxy that Node takes from the environment", async (t) => {
+  const name = Symbol.for("undici.globalDispatcher.1");
+  const usual = globalThis[name];
+  // Like the class of Node 24, it is direct only if told so.
+  class EnvHttpProxyAgent extends usual.constructor {
+    constructor({ noProxy } = {}) {
+      super();
+      if (noProxy !== "*") this.dispatch = () => assert.fail("the call has gone to the proxy");
+    }
+  }
+  globalThis[name] = new EnvHttpProxyAgent();
+  t.after(() => (globalThis[name] = usual));
+  const { store, requests } = await proxy(t);
+  await store.get("a");
+  assert.deepEqual(requests.map(usesFetch), [true]);
+});
+
 test("a write in doubt is not retried with another access token", async (t) => {
   for (const paths of [["a"], ["a", "b"]]) {
     let token = "old";
