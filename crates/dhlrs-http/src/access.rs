@@ -113,7 +113,10 @@ fn is_of_own_user(request: &Parts) -> bool {
 
 /// Returns the refusal of a request that has no principal.
 pub(crate) fn unknown_caller(options: &Options) -> Failure {
-    if options.callers.need_tokens() {
+    if let Callers::With(tokens) = &options.callers {
+        if tokens.is_empty() && options.jwt.is_none() {
+            return no_token().hint("the node has no tokens: add one to the file of --http-tokens");
+        }
         return no_token();
     }
     let message = "without tokens, the node admits only the programs of its own user, on Linux and not through a proxy";

@@ -23,6 +23,14 @@ pub enum Approach {
     Unknown,
 }
 
+impl Approach {
+    /// Whether the peer is a process of this user.
+    #[must_use]
+    pub const fn is_own_user(self) -> bool {
+        matches!(self, Self::OwnUser | Self::DialledOwnUser)
+    }
+}
+
 /// The keys that may connect, and the names that are reserved for some of them.
 ///
 /// A key without names may use any name that is not reserved for other keys.
@@ -90,6 +98,12 @@ impl Admission {
         self.names.get(name).into_iter().flatten()
     }
 
+    /// Whether the name is reserved for other keys than this one.
+    #[must_use]
+    pub fn reserves(&self, name: &NodeName, key: &PublicKey) -> bool {
+        self.names.get(name).is_some_and(|keys| !keys.contains(key))
+    }
+
     pub(crate) fn lists(&self, key: &PublicKey) -> bool {
         self.listed.contains(key)
     }
@@ -114,15 +128,10 @@ impl Admission {
     /// Returns the reason why `peer` may not connect. `None`: the peer may connect.
     #[must_use]
     pub fn denies(&self, peer: &Peer, approach: Approach) -> Option<&'static str> {
-        if self
-            .names
-            .get(&peer.name)
-            .is_some_and(|keys| !keys.contains(&peer.key))
-        {
+        if self.reserves(&peer.name, &peer.key) {
             return Some("the name is reserved for another key");
         }
-        let is_own_user = matches!(approach, Approach::OwnUser | Approach::DialledOwnUser);
-        if self.derivable == Some(peer.key) && !is_own_user {
+        if self.derivable == Some(peer.key) && !approach.is_own_user() {
             return Some(
                 "a cluster without a secret admits only processes of its own user, and only on Linux; give all \
                  members the same $DHLRS_SECRET",

@@ -104,7 +104,23 @@ fn is_own_socket(source: SocketAddr, destination: SocketAddr) -> Option<bool> {
     };
     // A socket that its process has closed has no inode, and appears as root's.
     let is_open = found.header.state == TCP_ESTABLISHED && found.header.inode != 0;
-    Some(is_open && found.header.uid == rustix::process::geteuid().as_raw())
+    Some(is_open && found.header.uid == own_user()?)
+}
+
+/// Returns the effective user id. `None`: this user namespace shows all users outside it under the same id.
+#[cfg(target_os = "linux")]
+fn own_user() -> Option<u32> {
+    use std::fs::read_to_string;
+    use std::sync::LazyLock;
+
+    const NOBODY: u32 = 65_534;
+    static SHARED_ID: LazyLock<Option<u32>> = LazyLock::new(|| {
+        let map = read_to_string("/proc/self/uid_map").unwrap_or_default();
+        let maps_all = map.split_whitespace().eq(["0", "0", "4294967295"]);
+        let overflow = read_to_string("/proc/sys/kernel/overflowuid").unwrap_or_default();
+        (!maps_all).then(|| overflow.trim().parse().unwrap_or(NOBODY))
+    });
+    Some(rustix::process::geteuid().as_raw()).filter(|id| Some(*id) != *SHARED_ID)
 }
 
 #[cfg(not(target_os = "linux"))]

@@ -10,7 +10,6 @@ const OPTIONS: &[(&str, &str)] = &[
     ("`Import::header_line`", "--header-line N"),
     ("`Import::keep_tags`", "--keep-tags"),
     ("`Import::column_type`", "--types"),
-    ("`NodeBuilder::require_auth`", "--require-auth"),
     ("`NodeBuilder::access_file`", "--access FILE"),
     ("`NodeBuilder::allow`", "`--allow KEY`"),
     ("`NodeBuilder::allow_any`", "`--allow any`"),

@@ -66,8 +66,7 @@ impl Peers {
         let Some(neighbour) = self.connected.get(name) else {
             return 0;
         };
-        let limit = neighbour.trust.limit();
-        let reaches_nodes = limit.is_none_or(|limit| limit.reaches_nodes());
+        let reaches_nodes = neighbour.trust.principal.reaches_nodes();
         let this_node = self.is_announced.then_some(&self.node);
         let is_relayed = |via: &NodeName| self.relays_between(name, via);
         let mut routes = if reaches_nodes {

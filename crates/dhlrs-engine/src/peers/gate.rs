@@ -43,7 +43,7 @@ impl Gate {
         if let Some(listed) = self.listed(key) {
             return Some(listed.clone());
         }
-        let is_user = approach == Approach::OwnUser || self.user_key == Some(*key);
+        let is_user = approach.is_own_user() || self.user_key == Some(*key);
         let (kind, permit) = if self.is_own(key) {
             (PrincipalKind::Own, Permit::ADMIN)
         } else if is_user && self.list.is_none() {
@@ -52,8 +52,6 @@ impl Gate {
             (PrincipalKind::Allowed, Permit::UNLIMITED)
         } else if self.list.is_some() {
             return None;
-        } else if approach == Approach::DialledOwnUser {
-            (PrincipalKind::Dialled, Permit::UNLIMITED)
         } else {
             return Some(Trust::syncing(key));
         };
@@ -174,8 +172,11 @@ impl Peers {
 
     /// Drops the routes that a neighbour may not announce.
     pub(crate) fn check_announcement(&self, peer: &Peer, routes: &mut Vec<Route>) {
-        if let Some(limit) = self.trust(peer).limit() {
+        let trust = self.trust(peer);
+        if let Some(limit) = trust.limit() {
             routes.retain(|route| limit.has_name(&route.node));
+        } else if trust.only_syncs() {
+            routes.retain(|route| !self.gate.allowed.reserves(&route.node, &peer.key));
         }
     }
 

@@ -29,7 +29,7 @@ impl Router<'_> {
         };
         if self.peers.trust(peer).only_syncs() && !self.serves_sync(request) {
             return Err(denied(&format!(
-                "do more than sync replicated stores, because that node has only dialled it: start that node with --allow {}",
+                "do more than sync replicated stores, because that node has only dialled it: start that node with --allow {}, or with --access and a line for the key",
                 peer.key
             )));
         }
@@ -84,20 +84,16 @@ impl Router<'_> {
             .store
             .as_ref()
             .and_then(|name| self.stores.get(name));
-        if store.is_none_or(|store| store.authority() != Authority::Replicated) {
-            return false;
-        }
-        // The store of that name at another node may be a different one, so its content is not relayed.
-        let ends_here = self.answers_to(&request.target);
-        match &request.body {
+        let is_replica = store.is_some_and(|store| store.authority() == Authority::Replicated);
+        let is_sync = match &request.body {
             Request::Read(read) => match read.tree {
-                ReadTree::Present => ends_here && read.view == View::Stored,
-                ReadTree::Reduced(_) => ends_here,
+                ReadTree::Present => read.view == View::Stored,
+                ReadTree::Reduced(_) => true,
                 ReadTree::Past(_) => false,
             },
-            body @ (Request::Blob(_) | Request::Feeds { .. }) => is_for_any_replica(body),
-            body => ends_here && is_for_any_replica(body),
-        }
+            body => is_for_any_replica(body),
+        };
+        is_replica && is_sync && self.answers_to(&request.target)
     }
 
     /// Whether the request is an attachment upload from a granted replica. A replica whose events are accepted also

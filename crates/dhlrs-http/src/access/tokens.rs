@@ -54,6 +54,10 @@ impl Tokens {
         Self(Arc::default())
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.borrow().is_empty()
+    }
+
     /// Replaces the tokens of all clones by those of a file, which may be empty.
     ///
     /// # Errors

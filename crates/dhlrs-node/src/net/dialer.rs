@@ -42,6 +42,8 @@ pub(crate) struct Dialer {
     pub(crate) linker: Linker,
     /// Whether the URL was learnt from an announce, instead of being configured.
     pub(crate) is_heard: bool,
+    /// Whether the key that answers is saved for the URL.
+    pub(crate) remembers_key: bool,
     /// Whether the URL belongs to this node's inviter.
     pub(crate) is_inviter: bool,
 }
@@ -162,7 +164,7 @@ impl Dialer {
         };
         self.linker.commands.send(command).await.ok()?;
         if let Ok((key, tenure)) = answered.await
-            && !self.is_heard
+            && self.remembers_key
         {
             self.remember(key, tenure, is_own_user).await;
         }
@@ -234,6 +236,12 @@ impl Dialer {
             }
             (EndingKind::Myself, _) if !ending.is_twin() => {
                 ": this is the node's own listener; connect to the URL in another node's `ready` line"
+            }
+            (EndingKind::Denied, Party::Us) => {
+                ": this node refuses the peer; to list a key, run `dhlrs access add` here"
+            }
+            (EndingKind::WrongKey, _) if self.is_inviter => {
+                ": if the inviting node has a new key, ask for a new invitation, and use `--join` with the same data directory"
             }
             (EndingKind::WrongKey, _) if let Some(key) = key => &format!(
                 ": if that node's `ready` line shows the new key, accept it with ?key={key} in the URL"

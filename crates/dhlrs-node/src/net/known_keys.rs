@@ -24,7 +24,10 @@ impl KnownKeys {
     pub(crate) fn open(dir: &Path) -> Result<Self, NodeError> {
         let path = dir.join(KNOWN_KEYS);
         let text = text_file::read(&path).map_err(|error| {
-            let what = format!("cannot read {}: {error}", path.display());
+            let what = format!(
+                "cannot read {}: {error}. Correct the file, or delete it to trust the next keys",
+                path.display()
+            );
             NodeError::caused_by(NodeErrorKind::Storage, what, error)
         })?;
         let mut keys = BTreeMap::<_, Vec<_>>::new();

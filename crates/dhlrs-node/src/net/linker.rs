@@ -38,6 +38,8 @@ impl Linker {
         };
         let linker = self.clone();
         match (Dialer {
+            // The members of a cluster dial ever new addresses, each with a key.
+            remembers_key: url.key().is_none(),
             url,
             linker,
             is_heard: false,

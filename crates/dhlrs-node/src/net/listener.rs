@@ -39,8 +39,8 @@ impl Bound {
                      peer, or `NodeBuilder::allow_any`"
                 ),
                 None => format!(
-                    "{url} can be reached from other machines, and no key is allowed to connect: add `NodeBuilder::allow`, or \
-                     listen at 127.0.0.1"
+                    "{url} can be reached from other machines, and no key is allowed to connect: add `NodeBuilder::allow` or \
+                     `NodeBuilder::access_file`, or listen at 127.0.0.1"
                 ),
             };
             return Err(NodeError::new(

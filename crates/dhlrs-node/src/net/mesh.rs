@@ -88,6 +88,7 @@ impl Membership {
                     url,
                     linker: finder.linker.clone(),
                     is_heard: true,
+                    remembers_key: false,
                     is_inviter: false,
                 };
                 attempts.push(async move { (dialer.attempt(&mut None).await, dialer.url) });

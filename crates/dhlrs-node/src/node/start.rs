@@ -270,6 +270,7 @@ impl Network {
                 url,
                 linker: linker.clone(),
                 is_heard: false,
+                remembers_key: true,
             };
             outside.spawn(dialer.run(place, is_quiet, random_seed()?));
         }
@@ -368,7 +369,10 @@ fn wire_driver(
     network: &Network,
     plan: &StorePlan,
 ) -> Result<(Driver, DriverEnds), NodeError> {
-    let known_keys = real_dir(builder).map(KnownKeys::open).transpose()?;
+    let known_keys = match real_dir(builder).map(KnownKeys::open).transpose() {
+        Err(_) if network.connects.is_empty() => None,
+        opened => opened?,
+    };
     let (strong, ports) = StrongPorts::new(plan.strong_stores());
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);

@@ -35,7 +35,7 @@ pub enum PrincipalKind {
     Own,
     /// The node's own user, at a node without an access file.
     Loopback,
-    /// The key of the peer at a `--connect` URL. Without permits, it may only sync replicated stores.
+    /// The key of the peer at a `--connect` URL. It has no permits, and may only sync replicated stores.
     Dialled,
     /// A caller of an HTTP server that does not require tokens.
     Anonymous,

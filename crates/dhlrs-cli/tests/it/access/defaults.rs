@@ -220,3 +220,46 @@ fn the_user_is_an_admin_only_while_the_file_has_none() {
         run(&world, &node, "access list").code == 0
     });
 }
+
+#[test]
+fn a_dialled_peer_learns_no_route_and_attracts_no_reserved_name() {
+    if skip_without_root() {
+        return;
+    }
+    let (world, url, far) = with_hub_urls();
+    let hub = hub(&world, &url, "");
+    let key = world.dhlrs(&words("key --identity safe")).ok();
+    let node = pump(&world, &format!("{far} --allow {}=safe/main", key.trim()));
+    let _others = [("safe", &hub), ("shed", &hub), ("inner", &node)].map(|(name, peer)| {
+        world.serve(&words(&format!(
+            "--name {name}/main --connect {}",
+            peer.url
+        )))
+    });
+    run(&world, &hub, &format!("wait safe/main/main {LONG}")).ok();
+    for name in ["shed", "inner"] {
+        run(&world, &node, &format!("wait {name}/main/main {LONG}")).ok();
+    }
+    has_the_notes(&world, &hub);
+    says(
+        &run(&world, &node, "set safe/main/main/pin 1"),
+        4,
+        &["no route"],
+    );
+    assert!(!run(&world, &hub, "status").ok().contains("inner/main"));
+}
+
+#[test]
+fn a_node_that_shares_its_id_with_all_outside_users_trusts_none() {
+    if skip_without_root() {
+        return;
+    }
+    let world = World::new();
+    let line = "exec unshare --user --map-user=65534 dhlrs serve --listen ws://127.0.0.1:0";
+    let node = world.serve_by(&mut world.shell(line));
+    let via = Tunnel::Stranger.to(&node.url);
+    world
+        .dhlrs(&words(&format!("status --identity other --via {via}")))
+        .fails(3);
+    run(&world, &node, "status").ok();
+}

@@ -32,9 +32,6 @@ const HEADERS: [&str; 5] = [
 /// The requests of a dialled peer that pass, and only at a replicated store. Its own replica has the same answers.
 const OF_SYNC: &[&str] = &["download", "conflicts", "policies", "grants"];
 
-/// These requests pass the check of rights, and then fail at a node without an access file.
-const NEED_A_FILE: &[&str] = &["welcome", "enrol again"];
-
 #[tokio::test]
 async fn only_the_own_user_gets_in_by_its_address() {
     if skip_without_root() {
@@ -138,13 +135,14 @@ async fn a_dialled_peer_and_those_behind_it_only_sync() {
                 }
             }
             let store = caller.remote(&"spoke/main/main".parse().unwrap());
-            for &(name, _, allowing) in NODE_REQUESTS
+            // The requests of admins, and `welcome`, would fail behind the check at a node without an access file.
+            for &(name, ..) in NODE_REQUESTS
                 .iter()
-                .filter(|row| !is_trusted || !NEED_A_FILE.contains(&row.0))
+                .filter(|row| !is_trusted || (row.2.contains('u') && row.0 != "welcome"))
             {
                 if let Some(outcome) = links::at_node(&store, name).await {
                     let is_passed = verdict(name, outcome).unwrap();
-                    passed.push(("", name, is_passed, is_trusted && allowing.contains('u')));
+                    passed.push(("", name, is_passed, is_trusted));
                 }
             }
             passed.retain(|(.., seen, expected)| seen != expected);
