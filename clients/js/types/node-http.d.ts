@@ -2,6 +2,14 @@
 /* eslint @typescript-eslint/no-explicit-any: off, no-unused-private-class-members: off */
 /** The origin of `fetch`. `undefined`: the program has replaced it or its dispatcher, and expects to see each call there. */
 export function fetchKind(): "native" | "node" | undefined;
+/** The options of `fetch` that keep a request from the proxy of the environment. Bun uses that by default, and Node on request. */
+export function withoutProxy(): {
+    proxy: boolean;
+    dispatcher?: undefined;
+} | {
+    dispatcher: any;
+    proxy?: undefined;
+};
 /**
  * Sends a request, and reads its whole answer. It fails as `fetch` does.
  *
