@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use crate::cluster::member::Site;
 use crate::replicas::{copy, until_equal};
-use crate::world::{Server, World, text};
+use crate::world::{Server, World, emulated_program, text};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 const COMMITS: [&str; 6] = [
@@ -226,15 +226,22 @@ fn a_counter_a_policy_and_their_mirror_go_on() {
 #[test]
 fn the_members_of_a_release_export_the_same_and_write_on() {
     for release in CLUSTER_COMMITS.iter().copied().map(Release::new) {
-        let site = Site::new();
-        copy(&release.path("cluster"), &site.world.path(".dhlrs"));
-        let members = site.three();
-        site.dhlrs(&["set", "shop/any/shop/later", "1"]).ok();
-        let expected = release.read("cluster.kept.json");
-        for member in &members {
-            let export = ["export", "--typed", "shop/any/shop/kept"];
-            assert_eq!(site.dhlrs_at(member, &export).ok(), expected);
+        // The members had no secret. They need one where the owner of a socket cannot be read.
+        members_go_on(&release, &Site::with_secret());
+        if emulated_program().is_none() {
+            members_go_on(&release, &Site::new());
         }
+    }
+}
+
+fn members_go_on(release: &Release, site: &Site) {
+    copy(&release.path("cluster"), &site.world.path(".dhlrs"));
+    let members = site.three();
+    site.dhlrs(&["set", "shop/any/shop/later", "1"]).ok();
+    let expected = release.read("cluster.kept.json");
+    for member in &members {
+        let export = ["export", "--typed", "shop/any/shop/kept"];
+        assert_eq!(site.dhlrs_at(member, &export).ok(), expected);
     }
 }
 

@@ -61,8 +61,7 @@ impl World {
     }
 
     pub(crate) fn command<S: AsRef<OsStr>>(&self, words: &[S]) -> Command {
-        // The step `arm` names a build for another processor.
-        let other = env::var("DHLRS_TESTED_PROGRAM");
+        let other = emulated_program();
         let mut command = self.program(other.as_deref().unwrap_or(env!("CARGO_BIN_EXE_dhlrs")));
         command.args(words);
         command
@@ -162,8 +161,11 @@ impl World {
     /// A node that listens on a free port, or where the words say.
     pub(crate) fn serve<S: AsRef<OsStr>>(&self, words: &[S]) -> Server {
         let mut all: Vec<&OsStr> = vec!["serve".as_ref()];
-        let listens = words.iter().any(|word| word.as_ref() == "--listen");
-        let url = (!listens).then(free_url);
+        let has = |option: &str| words.iter().any(|word| word.as_ref() == option);
+        if emulated_program().is_some() && !has("--access") {
+            all.extend(["--allow", "any"].map(OsStr::new));
+        }
+        let url = (!has("--listen")).then(free_url);
         if let Some(url) = &url {
             all.extend(["--listen", url].map(OsStr::new));
         }
@@ -306,6 +308,11 @@ impl Running {
     pub(crate) fn end(self) -> Done {
         self.0.finish().unwrap().into()
     }
+}
+
+/// The build for another processor that the step `arm` names. In its emulator, a node cannot read the owner of a socket.
+pub(crate) fn emulated_program() -> Option<String> {
+    env::var("DHLRS_TESTED_PROGRAM").ok()
 }
 
 pub(crate) fn text(path: &Path) -> &str {

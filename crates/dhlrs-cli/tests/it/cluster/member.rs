@@ -10,12 +10,24 @@ use crate::world::{Done, World};
 pub(crate) struct Site {
     pub(crate) world: World,
     ports: [u16; 4],
+    secret: Option<String>,
 }
 
 impl Site {
     pub(crate) fn new() -> Self {
-        let (world, ports) = (World::new(), dhlrs_broker_testkit::free_ports().unwrap());
-        Self { world, ports }
+        Self {
+            world: World::new(),
+            ports: dhlrs_broker_testkit::free_ports().unwrap(),
+            secret: None,
+        }
+    }
+
+    /// A site whose members have `$DHLRS_SECRET`.
+    pub(crate) fn with_secret() -> Self {
+        Self {
+            secret: Some("s".repeat(32)),
+            ..Self::new()
+        }
     }
 
     pub(crate) fn peers(&self) -> [String; 4] {
@@ -36,6 +48,9 @@ impl Site {
     }
 
     pub(crate) fn spawn(&self, mut command: Command) -> Member {
+        if let Some(secret) = &self.secret {
+            command.env("DHLRS_SECRET", secret);
+        }
         Member::of(command.env("DHLRS_PEERS", self.peers().join(",")))
     }
 
