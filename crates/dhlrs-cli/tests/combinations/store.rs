@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::Write;
 use std::net::SocketAddr;
+#[cfg(unix)]
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -378,12 +379,10 @@ fn access_lines(at: usize) -> String {
 
 /// Writes the key with which commands are admins of each node.
 pub(crate) fn write_admin_key(path: &Path) -> Result {
-    let mut file = File::options()
-        .write(true)
-        .create(true)
-        .mode(0o600)
-        .truncate(true)
-        .open(path)?;
+    let mut options = File::options();
+    #[cfg(unix)]
+    options.mode(0o600);
+    let mut file = options.write(true).create(true).truncate(true).open(path)?;
     Ok(file.write_all(format!("{:02x}", ADMIN + 20).repeat(32).as_bytes())?)
 }
 
