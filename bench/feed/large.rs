@@ -147,7 +147,13 @@ fn load_s(facts: usize) -> Result<f64, Wrong> {
     for _ in 0..ROUNDS {
         let node = Serving::start(
             import.folder(),
-            &["--store", "main", "--store", "seen=rules:none.rules"],
+            &[
+                "--memory",
+                "--store",
+                "main",
+                "--store",
+                "seen=rules:none.rules",
+            ],
         )?;
         node.ask(&["import", "//main", "values.json"])?;
         let began = Instant::now();

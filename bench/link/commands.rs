@@ -32,6 +32,9 @@ pub(crate) struct Commands {
     written: u64,
 }
 
+/// The options of a store without a log. `--memory` would keep `--beside` from measuring 0.1.
+const IN_MEMORY: [&str; 2] = ["--store", "main=owned,memory"];
+
 /// A process `dhlrs serve`.
 struct Serving {
     process: TestNode,
@@ -81,7 +84,7 @@ impl Commands {
 
     /// The memory of a server without a log after [`SETS`] writes to [`PATHS`] paths, in MB.
     pub(crate) fn server_mb(&self) -> f64 {
-        let server = Serving::start(&self.program, &self.folder, &[]);
+        let server = Serving::start(&self.program, &self.folder, &IN_MEMORY);
         self.set_lines(&server, SETS, 64);
         resident_mb(server.process.id())
     }
@@ -89,7 +92,7 @@ impl Commands {
     /// `set --stdin` beside `redis-benchmark`, both with 64 writes in flight.
     pub(crate) fn bulk(&self) -> Bulk {
         let (server, redis) = (
-            Serving::start(&self.program, &self.folder, &[]),
+            Serving::start(&self.program, &self.folder, &IN_MEMORY),
             redis::server(Vec::new()).unwrap(),
         );
         let rate = |server| {

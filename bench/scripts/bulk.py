@@ -40,7 +40,7 @@ def rate(command: list[str], line: Callable[[str, str], str]) -> float:
 
 def measure(stack: ExitStack, program: str, is_synced: bool) -> None:
     folder = str(disk_folder(stack, program))
-    data = [f"--data={folder}/node"] if is_synced else []
+    data = [f"--data={folder}/node"] if is_synced else ["--memory"]
     _, ready = start(stack, program, "serve", "--listen=ws://127.0.0.1:0", *data)
     log = ["--appendonly", "yes", "--appendfsync", "always"] if is_synced else []
     at = ["-h", "127.0.0.1", "-p", str(start_redis(stack, "--dir", folder, *log)[1])]

@@ -19,7 +19,7 @@ def measure(stack: ExitStack, program: str) -> None:
     lines = "".join(f"//main/keys.k{number}\t1\n" for number in range(VALUES))
     pids = {}
     for name, options in [("without deadlines", []), ("with deadlines", ["--ttl=1d"])]:
-        node, ready = start(stack, program, "serve", "--listen=ws://127.0.0.1:0")
+        node, ready = start(stack, program, "serve", "--memory", "--listen=ws://127.0.0.1:0")
         client = [program, "--via", ready.split()[-1]]
         load = [*client, "set", "--stdin", "--in-flight=1024", *options]
         subprocess.run(

@@ -60,7 +60,7 @@ def measure(
 def compare(stack: ExitStack, program: str, streams: int) -> None:
     port = free_port()
     node, _ = start(
-        stack, program, "serve", "--listen=ws://127.0.0.1:0", f"--http={port}"
+        stack, program, "serve", "--memory", "--listen=ws://127.0.0.1:0", f"--http={port}"
     )
     us, kb = measure(
         (node.pid, port),

@@ -19,7 +19,7 @@ def measure(stack: ExitStack, program: str, count: int) -> None:
     def run(url: str, *words: str) -> None:
         subprocess.run([program, "--via", url, *words], capture_output=True, check=True)
 
-    serve = [program, "serve", "--listen=ws://127.0.0.1:0"]
+    serve = [program, "serve", "--memory", "--listen=ws://127.0.0.1:0"]
     hub, ready = start(stack, *serve, "--name=hub/main")
     url = ready.split()[-1]
     serve += [f"--connect={url}", "--store=main=mirror:hub/main/main"]

@@ -81,7 +81,8 @@ def records(count: int) -> list[Row]:
 
 @contextmanager
 def serving(program: str, rows: list[Row], *indexed: str) -> Iterator[Node]:
-    serve = [program, "serve", "--listen=ws://127.0.0.1:0", "--http=127.0.0.1:0"]
+    serve = [program, "serve", "--memory", "--listen=ws://127.0.0.1:0"]
+    serve += ["--http=127.0.0.1:0"]
     serve += [f"--index=main/orders.*:{field}" for field in indexed]
     with (
         tempfile.TemporaryDirectory() as folder,

@@ -32,9 +32,12 @@ class Node:
         """Starts the node. After `kill`, it has the same HTTP port again."""
         out = self.folder / "out"
         listeners = ["--listen", self._listen, "--http", self.url.removeprefix("http://")]
+        arguments = [*self._arguments, *more]
+        if not any(word.startswith(("--data", "--cluster")) for word in arguments):
+            arguments.append("--memory")
         with out.open("w") as stdout, (self.folder / "log").open("a") as stderr:
             self._process = subprocess.Popen(
-                [self._program, "serve", *listeners, *self._arguments, *more],
+                [self._program, "serve", *listeners, *arguments],
                 cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=stdout,

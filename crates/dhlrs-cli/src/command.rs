@@ -19,6 +19,7 @@ mod replica;
 mod rules;
 mod search;
 mod serve;
+mod setup;
 mod store;
 mod wait;
 mod write;
@@ -51,6 +52,7 @@ pub use replica::{
 pub use rules::{RulesAction, RulesArgs};
 pub use search::{ChoiceArgs, SearchArgs};
 pub use serve::ServeArgs;
+pub use setup::{SetupAction, SetupArgs};
 pub use wait::WaitArgs;
 pub use write::{
     Condition, ConditionArgs, EditArgs, ImportArgs, ImportFormat, MoveArgs, RemoveArgs, RenameArgs,
@@ -244,6 +246,9 @@ pub enum Command {
     /// Writes a checkpoint now, so that the node has less log to replay at its next start
     #[command(after_help = examples::CHECKPOINT)]
     Checkpoint(StoreArgs),
+    /// Lists the options that a data directory has saved, or drops one
+    #[command(after_help = examples::SETUP)]
+    Setup(SetupArgs),
     /// Checks every byte of a data directory for damage; read-only unless --cut is given
     #[command(after_help = examples::VERIFY)]
     Verify(VerifyArgs),
@@ -339,6 +344,7 @@ impl Command {
             | Self::Serve(_)
             | Self::Radio(_)
             | Self::Key(_)
+            | Self::Setup(_)
             | Self::Verify(_)
             | Self::Backup(_)
             | Self::Version { .. }

@@ -7,5 +7,6 @@ pub(crate) mod completions;
 pub(crate) mod members;
 pub(crate) mod recover;
 pub(crate) mod restore;
+pub(crate) mod setup;
 pub(crate) mod verify;
 pub(crate) mod version;

@@ -362,7 +362,6 @@ impl ClusterConfig {
             "the drain timeout must be from 3 s to one day".to_owned()
         } else {
             let listed = |text: String| text.split(',').map(str::to_owned).collect();
-            let data = std::env::var_os("DHLRS_DATA").filter(|dir| !dir.is_empty());
             return Ok(Settings {
                 peers: self.peers.clone().or(variable("DHLRS_PEERS")?.map(listed)),
                 size,
@@ -372,11 +371,7 @@ impl ClusterConfig {
                     .other_secret
                     .clone()
                     .or(variable("DHLRS_OTHER_SECRET")?),
-                data: self
-                    .data
-                    .clone()
-                    .or(data.map(Into::into))
-                    .unwrap_or_else(|| ".dhlrs".into()),
+                data: self.data.clone().unwrap_or_else(directory::default_data),
                 listen: self.listen.clone().or(variable("DHLRS_LISTEN")?),
             });
         };

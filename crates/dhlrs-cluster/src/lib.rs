@@ -55,9 +55,9 @@ pub use cluster::Cluster;
 pub use cluster::actor_context::ActorContext;
 #[doc(hidden)]
 pub use cluster::start::Prepared;
-#[doc(hidden)]
-pub use config::directory::host_name;
 pub use config::directory::{Recovery, recover};
+#[doc(hidden)]
+pub use config::directory::{default_data, hide_from_git, host_name};
 pub use config::secret::{SECRET_CHARS_MIN, identity_of_secret};
 pub use config::{ClusterConfig, SHARDS_MAX};
 pub use dhlrs_cluster_macros::actor;

@@ -240,7 +240,6 @@ impl Administration {
                 let asked = Kept {
                     fetches_attachments,
                     retains_all,
-                    shares_principals: false,
                 };
                 let is_new = self.add_replica(name, root, asked).await?;
                 AdminReply::StoreAdded { is_new }
@@ -445,17 +444,12 @@ impl Administration {
             );
             return Err(Refusal::new(RefusalKind::Exists, message).into());
         }
-        let now = Kept {
-            fetches_attachments: asked.fetches_attachments || before.fetches_attachments,
-            retains_all: asked.retains_all || before.retains_all,
-            ..before
-        };
-        self.kept.set(&name, now).await.map_err(|error| {
+        self.kept.add(&name, asked).await.map_err(|error| {
             let message =
                 format!("the store {name} is open, but its options could not be saved: {error}");
             Refusal::new(RefusalKind::Unavailable, message)
         })?;
-        if now.fetches_attachments && !before.fetches_attachments {
+        if asked.fetches_attachments && !before.fetches_attachments {
             self.fetchers
                 .spawn(Fetcher::new(self.stores.node.clone(), name).run());
         }
@@ -463,11 +457,7 @@ impl Administration {
     }
 
     async fn share_principals(&mut self, name: StoreName) -> Result<(), Error> {
-        let now = Kept {
-            shares_principals: true,
-            ..self.kept.get(&name)
-        };
-        self.kept.set(&name, now).await.map_err(|error| {
+        self.kept.share_principals(&name).await.map_err(|error| {
             let message = format!("the options of the store {name} could not be saved: {error}");
             Refusal::new(RefusalKind::Unavailable, message)
         })?;

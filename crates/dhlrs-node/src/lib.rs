@@ -42,9 +42,11 @@ mod disk;
 mod entropy;
 mod error;
 mod mailbox;
+mod migrate;
 mod net;
 mod node;
 mod runtime;
+mod setup;
 mod topics;
 
 pub use dhlrs_blob::{BlobHash, BlobId};
@@ -139,3 +141,5 @@ pub use node::joining::{join_with, joined_name};
 pub use runtime::driver::CALLS_MAX;
 pub use runtime::function_tasks::{FunctionCall, FunctionError};
 pub use runtime::resolver_tasks::RESOLVER_CALLS_MAX;
+pub use setup::Setup;
+pub use setup::part::{SetupKind, SetupPart};

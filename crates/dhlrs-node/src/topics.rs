@@ -87,6 +87,8 @@ pub(crate) struct TopicTask {
     pub(crate) pattern: Pattern,
     pub(crate) url: TransportUrl,
     pub(crate) used_for: TopicUse,
+    /// Whether the topic is saved, and this start has omitted it.
+    pub(crate) is_paused: bool,
     pub(crate) seed: u64,
     /// The warnings that were already logged, so that they are not repeated each time the topic is reopened after a
     /// lost connection.
@@ -120,6 +122,11 @@ struct Progress {
 impl TopicTask {
     /// Runs until the node stops, or until another process has taken the topic over.
     pub(crate) async fn run(mut self) {
+        if self.is_paused {
+            let state = "paused, because the node was started without this topic";
+            let _ = (self.report(&mut Progress::default(), PartPhase::Paused, state)).await;
+            return;
+        }
         let _ = match self.shared.acknowledged.contains_key(&self.store) {
             true => self.work_while_leading().await,
             false => self.work().await,

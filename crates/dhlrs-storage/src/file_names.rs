@@ -25,7 +25,9 @@ pub const ACCESS_COPY: &str = "access-copy";
 pub const ACCESS_BACKUP: &str = "access-backup";
 /// The name given to a backup's access file if the node already had another access file at start-up.
 pub const ACCESS_UNUSED: &str = "access-unused";
-/// The file with the store options that persist across restarts.
+/// The saved set-up of the node.
+pub const SETUP: &str = "setup";
+/// The options of replicas that 0.1 saved. The first start moves them to [`SETUP`].
 pub const STORE_OPTIONS: &str = "store-options";
 /// The directory that has a subdirectory for each store.
 pub const STORES: &str = "stores";
@@ -43,7 +45,7 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 9] = [
+pub const NODE_FILES: [&str; 10] = [
     IDENTITY,
     NAMES,
     ROSTER,
@@ -52,5 +54,6 @@ pub const NODE_FILES: [&str; 9] = [
     ACCESS_COPY,
     ACCESS_BACKUP,
     ACCESS_UNUSED,
+    SETUP,
     STORE_OPTIONS,
 ];

@@ -88,5 +88,5 @@ pub use secret_file::{SECRET_FILE_BYTES_MAX, SecretFile};
 pub use segment::FORMAT_VERSION;
 pub use spool::SpoolFiles;
 pub use spool::SpoolInspection;
-pub use store_name::STORE_NAME_BYTES_MAX;
+pub use store_name::{STORE_NAME_BYTES_MAX, escape as escaped_name};
 pub use vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};

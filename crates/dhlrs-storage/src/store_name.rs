@@ -12,7 +12,8 @@ const RESERVED: [&str; 6] = ["aux", "con", "nul", "prn", "com", "lpt"];
 
 /// Returns the names of the nested directories for a store. There is only one directory unless the name is long. `None`
 /// if the name is empty or too long.
-pub(crate) fn escape(name: &str) -> Option<Vec<String>> {
+#[must_use]
+pub fn escape(name: &str) -> Option<Vec<String>> {
     if name.is_empty() || name.len() > STORE_NAME_BYTES_MAX {
         return None;
     }

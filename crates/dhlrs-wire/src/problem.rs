@@ -187,6 +187,9 @@ kinds! {
     /// A forward has lost changes, and has stopped sending.
     ForwardStopped, "forward_stopped",
         "run `dhlrs forward repair`; in a cluster, first try `dhlrs cluster drain` at the leader, since another member may have the changes";
+    /// A saved forward collects changes and sends none, because the start has omitted it.
+    ForwardPaused, "forward_paused",
+        "restart the node with that --forward; to end the forward and drop its backlog, run `dhlrs setup drop forward` and restart";
     /// The target of a forward may lack changes.
     ForwardGap, "forward_gap",
         "send the current values with `dhlrs forward repair`, or accept the gap with `dhlrs forward dismiss`";
@@ -205,6 +208,9 @@ kinds! {
     /// Publishing to a topic or consuming from it has stopped.
     TopicStopped, "topic_stopped",
         "remove the cause, then restart the node";
+    /// A saved topic is not used, because the start has omitted it.
+    TopicPaused, "topic_paused",
+        "restart the node with the option that `dhlrs setup list` shows; to end it, run `dhlrs setup drop` and restart";
     /// Within the last day, a message of an MQTT broker could not be stored.
     MessagesLost, "messages_lost",
         "correct the sender, the broker or the pattern of --consume; the log names each refused topic, and other messages are not affected";

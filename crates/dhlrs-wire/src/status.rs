@@ -83,6 +83,8 @@ pub enum PartPhase {
     Waiting,
     /// A fault has stopped the component. For example, a store is fenced.
     Stopped,
+    /// A saved forward or topic sends nothing, because the start has omitted its option.
+    Paused,
 }
 
 /// The state of one store.
@@ -178,6 +180,7 @@ impl TopicStatus {
             PartPhase::Starting | PartPhase::Running => return None,
             PartPhase::Waiting => ProblemKind::TopicWaiting,
             PartPhase::Stopped => ProblemKind::TopicStopped,
+            PartPhase::Paused => ProblemKind::TopicPaused,
         };
         Some(Problem::new(kind, format!("{}: {}", self.url, self.state)).in_store(&self.store))
     }

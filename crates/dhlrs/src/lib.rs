@@ -144,8 +144,9 @@ pub use dhlrs_node::{
     FollowedSearch, ForwardMode, FoundConflict, FromValue, FunctionCall, FunctionError,
     FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection,
     IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey,
-    Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreLock, StoreOptions, SyncError,
-    SyncErrorKind, SyncObstacle, SyncProgress, Synced, Watch, WatchEvent, join,
+    Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreHandle, StoreLimits, StoreLock,
+    StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced, Watch, WatchEvent,
+    join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{

@@ -46,6 +46,12 @@ pub(crate) fn hint(command: &Command, words: &[OsString]) -> Option<String> {
                 quoted(word)
             )
         }
+        ("serve", [word]) if words.ends_with(&["--memory", word]) => {
+            format!(
+                "--memory takes no value, and --memory-max sets a limit: dhlrs serve --memory-max {}",
+                quoted(word)
+            )
+        }
         ("serve", [word]) => {
             format!(
                 "--data specifies the directory, and --store specifies a store: dhlrs serve --data {}",

@@ -2,6 +2,7 @@
 
 mod capacity;
 pub(crate) mod cluster;
+pub(crate) mod directory;
 pub(crate) mod functions;
 pub(crate) mod http;
 pub(crate) mod reloading;
@@ -10,11 +11,11 @@ pub(crate) mod topics;
 
 use std::path::Path;
 
-use dhlrs::cluster::host_name;
-use dhlrs::{Identity, Node, NodeBuilder, PublicKey};
+use dhlrs::cluster::{hide_from_git, host_name};
+use dhlrs::{Identity, Node, NodeBuilder, PublicKey, Setup};
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_path::NodeName;
-use dhlrs_storage::file_names::{FORMAT, IDENTITY, LOCK, STORES};
+use dhlrs_storage::file_names::IDENTITY;
 use dhlrs_wire::access::PrincipalKind;
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
@@ -37,62 +38,26 @@ use crate::values::binding::Allowed;
 
 const DEFAULT_PROCESS: &str = "main";
 
-pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn serve(
+    mut args: ServeArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
     // Registered first, so that an early signal is not lost.
     let stop = Stop::new()?;
     second_signal::ends_the_process()?;
-    if let Some(dir) = args.data.as_deref().filter(|dir| dir.is_file()) {
-        return Err(
-            Failure::new(FailureKind::File, "the path is a file, not a directory")
-                .at(dir.display())
-                .hint("--data needs a directory, which is created if it is missing"),
-        );
-    }
-    if let Some(dir) = args
-        .data
-        .as_deref()
-        .filter(|dir| args.restored && args.root_key.is_none() && is_empty(dir))
-    {
-        return Err(
-            Failure::new(FailureKind::File, "the directory has no restored data")
-                .at(dir.display())
-                .hint("--restored is for a --data directory that was restored from a backup"),
-        );
-    }
-    if let Some(dir) = args.data.as_deref().filter(|dir| is_of_others(dir)) {
-        let message = format!(
-            "{} contains other files, and no dhlrs data yet",
-            dir.display()
-        );
-        remark(
-            "foreign_directory",
-            &message,
-            "the node creates FORMAT, LOCK, identity and stores next to those files",
-            json,
-        );
-    }
-    if let Some(dir) = args
-        .data
-        .as_deref()
-        .filter(|dir| dhlrs::files::is_of_member(dir) && !dir.join(IDENTITY).exists())
-    {
-        return Err(Failure::new(
-            FailureKind::Node(dhlrs::NodeErrorKind::Corrupt),
-            "the directory belongs to a member of a cluster: start the member with `dhlrs serve --cluster NAME`",
-        )
-        .at(dir.display())
-        .hint("the directory must be located at DATA/NAME/1; a backup needs `dhlrs cluster recover` first"));
+    if !args.memory {
+        let dir = directory::given_or_default(args.data.take(), args.name.as_ref());
+        directory::check(&dir, &args, json)?;
+        args.data = Some(dir);
     }
     let root_key = args.root_key.as_deref().map(root_key).transpose()?;
-    if root_key.is_some() && args.data.is_none() {
-        let message = "--root-key needs --data: a node that restarts without its data would fork the \
-                       control log";
-        return Err(Failure::new(FailureKind::BadInput, message)
-            .hint("specify a directory with --data DIR, which is created if it is missing"));
-    }
     let root = root_key.as_ref().map(Identity::key);
     let files = Reloading::open(&args)?;
     let http = Server::open(&args, &files).await?;
+    if let Some(dir) = &args.data {
+        hide_from_git(dir);
+    }
     let name = tokio::select! {
         name = name(&args, &files, json) => name?,
         () = Stop::new()?.asked() => return Ok(Exit::Done),
@@ -101,10 +66,9 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     dhlrs::NodeHandle::from(&node)
         .report_commit(version::commit())
         .await;
-    if args.data.is_none() {
-        note(
-            "everything is kept in memory and is lost when this process exits; --data DIR stores the data on disk",
-        );
+    match &args.data {
+        Some(dir) => directory::announce(dir),
+        None => note("everything is kept in memory, and is lost when this process exits"),
     }
     let has_joined = args
         .data
@@ -219,22 +183,6 @@ fn root_key(file: &Path) -> Result<Identity, Failure> {
     })
 }
 
-fn is_empty(dir: &std::path::Path) -> bool {
-    std::fs::read_dir(dir).map_or(true, |mut files| files.next().is_none())
-}
-
-// Whether the directory is not yet a data directory, and contains unrelated files.
-fn is_of_others(dir: &Path) -> bool {
-    const EXPECTED: [&str; 5] = [LOCK, IDENTITY, STORES, "lost+found", "FORMAT.tmp"];
-    let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    let names: Vec<_> = files.map(|file| file.file_name()).collect();
-    let is_there = |name: &str| names.iter().any(|own| own == name);
-    !is_there(FORMAT)
-        && names
-            .iter()
-            .any(|own| !EXPECTED.iter().any(|name| own == name))
-}
-
 /// Returns the node's name, after redeeming the invitation of `--join` if there is one.
 async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeName, Failure> {
     let joined = match (&args.data, &args.join) {
@@ -271,9 +219,11 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
             json,
         );
     }
+    let saved = args.data.as_ref().map(Setup::read).transpose()?;
     args.name
         .clone()
         .or(joined)
+        .or_else(|| saved?.name())
         .map_or_else(|| node_name(&host_name(), DEFAULT_PROCESS), Ok)
 }
 
@@ -284,19 +234,12 @@ fn builder(
     root_key: Option<Identity>,
 ) -> Result<NodeBuilder, Failure> {
     let mut builder = Node::builder(name.clone()).restored(args.restored);
-    builder = match &args.data {
-        Some(dir) => args
-            .keep_history
-            .into_iter()
-            .fold(builder.data_dir(dir), NodeBuilder::keep_history),
-        None if args.keep_history.is_some() => {
-            return Err(
-                Failure::new(FailureKind::Usage, "a store in memory has no history")
-                    .hint("--keep-history needs --data DIR"),
-            );
-        }
-        None => builder,
-    };
+    if let Some(dir) = &args.data {
+        builder = builder.data_dir(dir);
+    }
+    if let Some(time) = args.keep_history {
+        builder = builder.keep_history(time);
+    }
     let default = [DEFAULT_URL.to_owned()];
     let listen = if args.listen.is_empty() {
         default.as_slice()

@@ -37,6 +37,7 @@ Examples:
 pub(super) const SERVE: &str = "\
 Examples:
   dhlrs serve
+  dhlrs serve --memory
   dhlrs serve --data ./data --store orders --store stock
   dhlrs serve --name base/main --listen ws://127.0.0.1:0 --connect ws://10.0.0.7:7411
   dhlrs serve --resolve 'main/profiles.*=base/main/people/{user_id},cache=30'
@@ -398,6 +399,17 @@ Examples:
   dhlrs cluster members --via ws://127.0.0.1:7421
   dhlrs cluster drain 127.0.0.1:7422 --via ws://127.0.0.1:7421
   dhlrs cluster recover .dhlrs/shop/1";
+
+pub(super) const SETUP: &str = "\
+`serve` saves its name, checks, forwards, topics and retention. If a later start omits such an
+option, checks and retention stay, and a forward or a topic pauses. The node may be running.
+
+Examples:
+  dhlrs setup list
+  dhlrs setup list --data ./data
+  dhlrs setup drop check 'main/stock.*'
+  dhlrs setup drop forward 'main/orders.**=base/main/in'
+  dhlrs setup drop keep-history";
 
 pub(super) const VERIFY: &str = "\
 The command prints one line per store: STORE, tab, `in order` or `DAMAGED`, tab, its file and byte

@@ -60,6 +60,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
             "backup",
             "restore",
             "checkpoint",
+            "setup",
             "verify",
             "attachments",
             "cluster",

@@ -17,12 +17,18 @@ use crate::values::target::NODE_NAME_HINT;
 /// Arguments of `serve`.
 #[derive(Debug, clap::Args)]
 pub struct ServeArgs {
-    /// The name of this node; by default HOSTNAME/main
+    /// The name of this node; by default the saved name, or at the first start HOSTNAME/main
     #[arg(long, value_name = "MACHINE/PROCESS", value_parser = parse_node_name)]
     pub name: Option<NodeName>,
-    /// Keeps the stores and the node's key in this directory; by default all data is kept only in memory
+    /// Keeps the stores, the node's key and its set-up in this directory; by default .dhlrs/NAME, or .dhlrs/main without --name
+    ///
+    /// $DHLRS_DATA replaces `.dhlrs`. The set-up consists of the name, checks, forwards, topics and retention. If a later start
+    /// omits such an option, checks and retention stay, and a forward or a topic pauses. See `dhlrs setup`.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
+    /// Keeps nothing on disk: all data and the node's key are lost when the process exits
+    #[arg(long, conflicts_with_all = ["data", "cluster", "join", "restored", "root_key", "keep_history"])]
+    pub memory: bool,
     /// Accepts connections at this URL (repeatable); by default ws://127.0.0.1:7411
     ///
     /// Use ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT; port 0 picks a free port. To listen through a broker, use
@@ -48,7 +54,7 @@ pub struct ServeArgs {
     ///   store, and keeps serving reads while the source is unreachable.
     ///
     /// Options for an owned store (at most one):
-    /// - memory: keeps the store in memory only, even with --data.
+    /// - memory: keeps the store in memory only.
     /// - sync=DURATION: acknowledges writes immediately, and syncs them to disk within this
     ///   time. A power cut can lose the writes that are not yet synced.
     ///
@@ -102,7 +108,7 @@ pub struct ServeArgs {
     /// Loads the root key from this file, so that this node controls write access to replicated stores
     ///
     /// The node manages grants and compacts history for all stores that have this root key. Replicated stores that it creates
-    /// without root= use this key. Only one node at a time may use a root key. Requires --data.
+    /// without root= use this key. Only one node at a time may use a root key.
     #[arg(long, value_name = "FILE")]
     pub root_key: Option<PathBuf>,
     /// Allows this key to run the commands `grant`, `revoke` and `evict` from another machine (repeatable)
@@ -133,7 +139,7 @@ pub struct ServeArgs {
     /// restore. Also use it for the first start after moving the root key to this machine. A node that holds the root
     /// key then suspends grants, revocations and compaction until you run `dhlrs control adopt` to confirm that its
     /// control log is up to date.
-    #[arg(long, requires = "data")]
+    #[arg(long)]
     pub restored: bool,
     /// Retains old logs, checkpoints and attachments for this long, e.g. 12h, 30d; used by `restore`, `log` and `--at`
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
@@ -170,8 +176,8 @@ pub struct ServeArgs {
     pub memory_max: Option<u64>,
     /// Joins another node, using an invitation from `dhlrs invite`
     ///
-    /// The node name, the URL and the stores are saved in the data directory, so later starts need only --data.
-    #[arg(long, value_name = "INVITATION", requires = "data", conflicts_with_all = ["cluster", "root_key"])]
+    /// The node name, the URL and the stores are saved in the data directory, so later starts do not need this option.
+    #[arg(long, value_name = "INVITATION", conflicts_with_all = ["cluster", "root_key"])]
     pub join: Option<String>,
     /// Changes nothing: a link between machines is always encrypted
     #[arg(long, hide = true)]
@@ -198,13 +204,13 @@ pub struct ServeArgs {
     /// Publishes matching bag nodes to a broker topic, for other programs to consume (repeatable)
     ///
     /// Each record contains the path of a bag node and its value as JSON. If the pattern contains **, each individual value is a
-    /// separate record. Otherwise a record contains a matching bag node with everything below it. Requires --data or --cluster.
+    /// separate record. Otherwise a record contains a matching bag node with everything below it.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub publish: Vec<TopicOption>,
     /// Consumes write commands from a broker topic, and applies them to the store (repeatable)
     ///
     /// A command is a record that contains the path of a matching bag node and its new value as JSON. A record without a value
-    /// removes the bag node. Requires --data or --cluster.
+    /// removes the bag node.
     ///
     /// With mqtt://HOST/TOPIC, each message below TOPIC is stored, and its levels are the labels:
     /// 'plant/devices.*=mqtt://localhost/zigbee2mqtt'.
@@ -258,7 +264,7 @@ pub struct ServeArgs {
     pub member: super::MemberArgs,
 }
 
-fn parse_node_name(text: &str) -> Result<NodeName, Failure> {
+pub(super) fn parse_node_name(text: &str) -> Result<NodeName, Failure> {
     text.parse().map_err(|cause: dhlrs_path::ParsePathError| {
         let why = match cause.kind() {
             ParsePathErrorKind::Incomplete => {

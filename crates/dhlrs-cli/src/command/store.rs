@@ -90,6 +90,7 @@ impl Command {
             | Self::Serve(_)
             | Self::Key(_)
             | Self::Radio(_)
+            | Self::Setup(_)
             | Self::Verify(_)
             | Self::Backup(_)
             | Self::Cluster(_)

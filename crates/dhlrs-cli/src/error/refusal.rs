@@ -137,10 +137,10 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
         }
         NodeErrorKind::Transport => "check --tls-cert, --tls-key and --tls-ca",
         NodeErrorKind::Locked => {
-            "stop that process; `serve` can also use another directory with --data"
+            "stop that process; a second `serve` needs its own --name or --data, or --memory"
         }
         NodeErrorKind::NotWritable => {
-            "give this user write permission for the directory; `serve` can also use another directory with --data"
+            "give this user write permission for the directory; `serve` can also use another directory with --data, or none with --memory"
         }
         NodeErrorKind::DiskFull => "free some space on that disk, then start again",
         NodeErrorKind::VersionTooNew => {

@@ -35,7 +35,7 @@ pub(crate) async fn add(
         remark(
             "in_memory",
             "the store is kept in memory, so it is lost when its node stops",
-            "`serve --data DIR` keeps the store on disk",
+            "`serve` without --memory keeps the store on disk",
             json,
         );
     }

@@ -13,7 +13,7 @@ use crate::command::{
 use crate::error::refusal::OUTCOME_UNKNOWN_HINT;
 use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::maintenance::{
-    attachments, backup, checkpoint, completions, members, recover, restore, verify, version,
+    attachments, backup, checkpoint, completions, members, recover, restore, setup, verify, version,
 };
 use crate::node_admin::{access, forward, invite, store};
 use crate::output::Output;
@@ -49,6 +49,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
             check_queries(&command)?;
             history::log_of_files(dir, args, json, &mut out)?
         }
+        Command::Setup(args) => setup::setup(args, json, &mut out)?,
         Command::Verify(args) => verify::verify(&args, json, &mut out)?,
         Command::Rules(args) if args.action.client().is_none() => {
             rules::alone(&args.action, json, &mut out)?
@@ -243,6 +244,7 @@ async fn run(
         | Command::Serve(_)
         | Command::Radio(_)
         | Command::Key(_)
+        | Command::Setup(_)
         | Command::Verify(_)
         | Command::Backup(_)
         | Command::Lock(_)

@@ -73,6 +73,7 @@ mod rows;
 mod rule_texts;
 mod rules;
 mod serving;
+mod setup;
 mod slips;
 mod spreadsheets;
 mod status;

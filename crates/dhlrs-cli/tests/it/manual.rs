@@ -63,6 +63,14 @@ struct Site {
 }
 
 impl Site {
+    fn new(redis: Option<&Broker>) -> Self {
+        Self {
+            world: World::new(),
+            ports: free_ports().unwrap(),
+            redis: redis.map(Broker::private),
+        }
+    }
+
     /// The text with the ports at which the nodes and the broker really are.
     fn with_ports(&self, text: &str) -> String {
         let mut text = text.to_owned();
@@ -157,11 +165,7 @@ fn run_section(
     examples: &str,
     redis: Option<&Broker>,
 ) -> Result<(), String> {
-    let site = Site {
-        world: World::new(),
-        ports: free_ports().unwrap(),
-        redis: redis.map(Broker::private),
-    };
+    let site = Site::new(redis);
     let mut commands = Vec::new();
     // The `text` blocks, by the index of the command that prints each.
     let mut outputs = BTreeMap::new();
@@ -250,6 +254,28 @@ fn the_readme_says_what_commands_do() {
     let mut pages = pages();
     pages.retain(|page, _| page == "README.md");
     run(&pages, None);
+}
+
+#[test]
+fn the_readme_runs_twice_in_a_clone_and_leaves_it_clean() {
+    let site = Site::new(None);
+    site.world
+        .file(".gitignore", include_str!("../../../../.gitignore"));
+    let readme = &pages()["README.md"];
+    let mut commands = vec!["git init -q . && git add -A".to_owned()];
+    for (_, block) in blocks(readme)
+        .chain(blocks(readme))
+        .filter(|(kind, _)| *kind == "sh")
+    {
+        let own = shell::commands(block).into_iter();
+        commands.extend(own.filter(|command| !command.starts_with("cargo ")));
+        // The nodes of the example must have ended.
+        commands.push("wait".to_owned());
+    }
+    commands.push("git ls-files --others --modified --exclude-standard | wc -l  # => 0".to_owned());
+    for (command, done) in commands.iter().zip(site.run(&commands)) {
+        assert!(does_as_commented(command, &done), "{command}\n{done:?}");
+    }
 }
 
 #[test]

@@ -158,12 +158,15 @@ impl World {
         String::from_utf8(shown).unwrap().replace("\r\n", "\n")
     }
 
-    /// A node that listens on a free port, or where the words say.
+    /// A node that listens on a free port, or where the words say. It is kept in memory, unless they name a directory.
     pub(crate) fn serve<S: AsRef<OsStr>>(&self, words: &[S]) -> Server {
         let mut all: Vec<&OsStr> = vec!["serve".as_ref()];
         let has = |option: &str| words.iter().any(|word| word.as_ref() == option);
         if emulated_program().is_some() && !has("--access") {
             all.extend(["--allow", "any"].map(OsStr::new));
+        }
+        if !["--data", "--cluster", "--config"].into_iter().any(has) {
+            all.push("--memory".as_ref());
         }
         let url = (!has("--listen")).then(free_url);
         if let Some(url) = &url {

@@ -1,11 +1,12 @@
 //! Starts a member: its directory, its node, its Raft members and its tasks.
 
 use std::collections::BTreeSet;
+use std::path::Path as FilePath;
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
 use dhlrs_engine::ClusterNames;
-use dhlrs_node::{Identity, Node, NodeBuilder, PublicKey, StoreOptions, vfs_for_logs};
+use dhlrs_node::{Identity, Node, NodeBuilder, PublicKey, Setup, StoreOptions, vfs_for_logs};
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
@@ -18,7 +19,7 @@ use crate::actor::dispatch::host_actors;
 use crate::actor::host::Hosts;
 use crate::cluster::Cluster;
 use crate::cluster::shutdown::supervise;
-use crate::config::directory::{Directory, host_name};
+use crate::config::directory::{Directory, hide_from_git, host_name};
 use crate::config::secret::{identity_of_name, identity_of_secret, other_key};
 use crate::config::{ClusterConfig, Settings};
 use crate::discovery::{Discovery, Peer, listen_url};
@@ -46,9 +47,9 @@ pub struct Prepared {
     other_key: Option<PublicKey>,
     names: ClusterNames,
     stores: Vec<StoreName>,
-    /// The outlets of each store. Empty until the node's builder has been created.
+    /// The given outlets of each store. Empty until the node's builder has been created.
     outlets: Vec<BTreeSet<String>>,
-    /// The checks of each store. Empty until the node's builder has been created.
+    /// The given checks of each store. Empty until the node's builder has been created.
     checks: Vec<Vec<dhlrs_store::Check>>,
     node_name: NodeName,
     directory: Directory,
@@ -97,10 +98,16 @@ impl Prepared {
             stores.clone(),
         );
         let new_id = dhlrs_raft::random()?;
-        let vfs = vfs_for_logs(config.history.is_some());
+        let keeps_history = config.history.is_some();
         let taken = tokio::task::spawn_blocking(move || match disk {
-            Some(disk) => Directory::take(&disk, &parent, &wanted, new_id),
-            None => Directory::take(&vfs, &parent, &wanted, new_id),
+            Some(disk) => Directory::take(|_| disk.clone(), &parent, &wanted, new_id),
+            None => {
+                hide_from_git(&parent);
+                let had_history =
+                    |dir: &FilePath| Setup::read(dir).is_ok_and(|setup| setup.history().is_some());
+                let vfs = |dir: &FilePath| vfs_for_logs(keeps_history || had_history(dir));
+                Directory::take(vfs, &parent, &wanted, new_id)
+            }
         });
         let directory = taken
             .await
@@ -110,7 +117,12 @@ impl Prepared {
             .first()
             .map_or(new_id, dhlrs_raft::MemberLog::id);
         let process = format!("{name}-{}-{:04x}", directory.number, id >> 48);
-        let node_name = NodeName::new(&host_name(), &process).map_err(|error| bad_name(&error))?;
+        let saved = config.disk.is_none().then(|| Setup::read(&directory.path));
+        let saved = saved.transpose()?.and_then(|setup| setup.name());
+        let node_name = match saved.filter(|saved| saved.process() == process) {
+            Some(saved) => saved,
+            None => NodeName::new(&host_name(), &process).map_err(|error| bad_name(&error))?,
+        };
         Ok(Self {
             config,
             settings,
@@ -124,6 +136,12 @@ impl Prepared {
             node_name,
             directory,
         })
+    }
+
+    /// The directory that the member has locked.
+    #[must_use]
+    pub fn directory(&self) -> &FilePath {
+        &self.directory.path
     }
 
     /// The name of the member's node.
@@ -258,9 +276,8 @@ impl Prepared {
                 (!config.is_isolated, config.is_isolated);
             (options.election_timeout, options.never_votes) =
                 (config.election_timeout, config.never_votes);
-            options.outlets = self.outlets.get(usize::from(shard)).map_or(0, lines_hash);
-            let checks = self.checks.get(usize::from(shard)).into_iter().flatten();
-            options.checks = lines_hash(&checks.map(ToString::to_string).collect());
+            options.outlets = lines_hash(&port.outlets);
+            options.checks = lines_hash(&port.checks);
             let store = node.handle(&StoreAddress::new(
                 self.names.any.clone(),
                 port.store.clone(),

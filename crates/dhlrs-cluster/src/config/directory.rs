@@ -13,6 +13,8 @@ use crate::error::{ClusterError, ClusterErrorKind};
 /// The maximum number of members of one cluster that share a data directory.
 const DIRECTORIES_MAX: u8 = 16;
 
+const DEFAULT_DATA: &str = ".dhlrs";
+
 /// The directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
@@ -27,7 +29,7 @@ impl Directory {
     /// Locks the first unlocked member directory in `parent`, and reads the logs there. A directory with files is
     /// preferred. This function blocks.
     pub(crate) fn take<V: Vfs>(
-        vfs: &V,
+        vfs_for: impl Fn(&Path) -> V,
         parent: &Path,
         stores: &[StoreName],
         new_id: MemberId,
@@ -35,11 +37,12 @@ impl Directory {
         let mut numbers: Vec<u8> = (1..=DIRECTORIES_MAX).collect();
         // After a recovery, the one directory with data may have any number.
         numbers.sort_by_cached_key(|number| {
-            let entries = vfs.list(&parent.join(number.to_string()));
-            entries.unwrap_or_default().is_empty()
+            let path = parent.join(number.to_string());
+            vfs_for(&path).list(&path).unwrap_or_default().is_empty()
         });
         for number in numbers {
             let path = parent.join(number.to_string());
+            let vfs = vfs_for(&path);
             let dir = match DataDir::open(vfs.clone(), &path) {
                 Err(error) if matches!(error.kind(), StorageErrorKind::Locked { .. }) => continue,
                 dir => dir.map_err(RaftError::from)?,
@@ -48,7 +51,7 @@ impl Directory {
                 .iter()
                 .map(|store| OpenSpool::new(&dir, store, stores.len() as u64));
             let spools = spools.collect::<Result<_, _>>().map_err(RaftError::from)?;
-            let logs = MemberLog::open(vfs, dir, stores, new_id)?;
+            let logs = MemberLog::open(&vfs, dir, stores, new_id)?;
             return Ok(Self {
                 number,
                 path,
@@ -108,6 +111,30 @@ pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
         name,
         was_rolled_back: recovered.was_rolled_back,
     })
+}
+
+/// The folder below which nodes and members keep their data, unless they are given a directory.
+#[doc(hidden)]
+#[must_use]
+pub fn default_data() -> PathBuf {
+    let given = std::env::var_os("DHLRS_DATA").filter(|dir| !dir.is_empty());
+    given.map_or_else(|| DEFAULT_DATA.into(), PathBuf::from)
+}
+
+/// If `dir` is below `.dhlrs`, creates that folder with a `.gitignore`, because it holds keys. This function blocks.
+#[doc(hidden)]
+pub fn hide_from_git(dir: &Path) {
+    let Some(folder) = dir
+        .ancestors()
+        .find(|folder| folder.ends_with(DEFAULT_DATA))
+    else {
+        return;
+    };
+    let file = folder.join(".gitignore");
+    // If this fails, so does the creation of the data directory, which reports the cause.
+    if !std::fs::metadata(&file).is_ok_and(|file| file.len() > 0) {
+        let _ = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(file, "*\n"));
+    }
 }
 
 /// The name of this machine, as the first part of a node name.

@@ -16,7 +16,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// The pause is at least this multiple of the last round's duration.
 const PAUSE_FACTOR: u32 = 200;
 
-/// Deletes nothing if `keep` is `None`, so that starting once without the option does not destroy the history.
+/// Deletes nothing if `keep` is `None`, because the data directories of 0.1 have not saved the option.
 pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: Option<Duration>) {
     loop {
         let (dirs, began) = (dirs.clone(), Instant::now());

@@ -276,6 +276,8 @@ impl StoreOptions {
                 backlog_bytes_max: BACKLOG_BYTES_MAX,
                 modes: Vec::new(),
                 records: Vec::new(),
+                paused: 0,
+                spares_unknown: false,
                 topics: Vec::new(),
                 spool: None,
                 spooled: Vec::new(),

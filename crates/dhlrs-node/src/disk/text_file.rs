@@ -43,7 +43,7 @@ pub(crate) fn parse_lines<T>(name: &str, text: &str, parse: impl Fn(&str) -> Opt
     parsed
 }
 
-/// Replaces a file atomically, preserving its mode and any symbolic link to it.
+/// Replaces a file atomically, preserving its mode, its owner and any symbolic link to it.
 pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     check_size(text)?;
     let path = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
@@ -51,6 +51,12 @@ pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     if let Ok(old) = fs::metadata(&path) {
         // Some file systems have no permission bits.
         let _ = file.set_permissions(old.permissions());
+        // If root edits the file, the node's user must still be able to read it.
+        #[cfg(unix)]
+        {
+            use std::os::unix::fs::{MetadataExt, fchown};
+            let _ = fchown(&file, Some(old.uid()), Some(old.gid()));
+        }
     }
     file.write_all(text.as_bytes())?;
     file.sync_all()?;

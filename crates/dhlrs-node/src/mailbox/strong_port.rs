@@ -1,10 +1,12 @@
 //! The port through which a Raft group drives a strong store, and talks to the other members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_engine::{MemberInput, MemberOutput};
 use dhlrs_path::StoreName;
 use tokio::sync::mpsc;
+
+use crate::config::store_options::StoreOptions;
 
 /// The capacity of the queue from all Raft groups to the driver.
 const INPUTS_MAX: usize = 256;
@@ -17,6 +19,10 @@ const OUTPUTS_MAX: usize = 8_192;
 pub struct StrongPort {
     /// The name of the store, which each input carries.
     pub store: StoreName,
+    /// A line for each outlet of the store, including the paused ones.
+    pub outlets: BTreeSet<String>,
+    /// A line for each check of the store, including the saved ones.
+    pub checks: BTreeSet<String>,
     /// Messages to the node.
     pub inputs: mpsc::Sender<(StoreName, MemberInput)>,
     /// Messages from the node. The channel closes when the node stops, or when its reader is too slow.
@@ -31,14 +37,20 @@ pub(crate) struct StrongPorts {
 }
 
 impl StrongPorts {
-    pub(crate) fn new(stores: impl IntoIterator<Item = StoreName>) -> (Self, Vec<StrongPort>) {
+    pub(crate) fn new<'a>(
+        stores: impl Iterator<Item = &'a StoreOptions>,
+    ) -> (Self, Vec<StrongPort>) {
         let (to_driver, inputs) = mpsc::channel(INPUTS_MAX);
         let (mut senders, mut ports) = (BTreeMap::new(), Vec::new());
-        for store in stores {
+        for (store, options) in
+            stores.filter_map(|options| Some((options.name.clone().ok()?, options)))
+        {
             let (sender, outputs) = mpsc::channel(OUTPUTS_MAX);
             senders.insert(store.clone(), sender);
             ports.push(StrongPort {
                 store,
+                outlets: options.outlets(),
+                checks: options.checks.iter().map(ToString::to_string).collect(),
                 inputs: to_driver.clone(),
                 outputs,
             });

@@ -123,6 +123,8 @@ impl NodeBuilder {
 
     /// Persists stores in this directory, and also opens the stores that it already contains. Only one process can use a
     /// directory at a time. Without a data directory, all data is lost when the process exits.
+    ///
+    /// The directory also saves the [`Setup`](crate::Setup), so a check or a forward outlives a start that omits it.
     pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(dir.into());
         self

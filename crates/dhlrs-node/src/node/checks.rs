@@ -177,26 +177,7 @@ pub(super) fn topics(
     let mut topics = Vec::new();
     for options in stores {
         let name = options.name.clone()?;
-        let published = options.publications.iter().enumerate();
-        let published = published.map(|(number, topic)| (topic, TopicUse::Changes(number)));
-        let consumed = options.consumed.iter();
-        let consumed = consumed.map(|topic| {
-            (
-                topic,
-                TopicUse::Commands {
-                    stamps: options.stamps_commands,
-                },
-            )
-        });
-        let whole = Pattern::subtree_of(&Path::default());
-        let whole = whole.map_err(|error| {
-            NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error)
-        })?;
-        let all: Vec<(Pattern, String)> = (options.topics.iter())
-            .map(|url| (whole.clone(), url.clone()))
-            .collect();
-        let replicated = all.iter().map(|topic| (topic, TopicUse::Replicas));
-        for ((pattern, text), used_for) in published.chain(consumed).chain(replicated) {
+        for (pattern, text, used_for) in topic_uses(options)? {
             let url = url(registry, text).map_err(NodeError::connecting)?;
             if message_broker(registry, &url).is_some() {
                 let topic = (name.clone(), pattern.clone(), url, used_for);
@@ -246,6 +227,43 @@ pub(super) fn topics(
         }
     }
     Ok(topics)
+}
+
+/// Returns the topics of the stores that are not `running`. Their brokers need not be supported by this build.
+pub(super) fn paused_topics(
+    stores: &[StoreOptions],
+    running: &[Topic],
+) -> Result<Vec<Topic>, NodeError> {
+    let mut paused = Vec::new();
+    for options in stores {
+        let name = options.name.clone()?;
+        for (pattern, text, used_for) in topic_uses(options)? {
+            let url: TransportUrl = text.parse().map_err(NodeError::connecting)?;
+            let is_published = |used_for: &TopicUse| matches!(used_for, TopicUse::Changes(_));
+            let is_same = |other: &Topic| {
+                (&other.0, &other.1, &other.2) == (&name, &pattern, &url)
+                    && is_published(&other.3) == is_published(&used_for)
+            };
+            if !running.iter().any(is_same) {
+                paused.push((name.clone(), pattern, url, used_for));
+            }
+        }
+    }
+    Ok(paused)
+}
+
+/// Returns the pattern, the URL and the use of each topic of a store.
+fn topic_uses(options: &StoreOptions) -> Result<Vec<(Pattern, &str, TopicUse)>, NodeError> {
+    let stamps = options.stamps_commands;
+    let whole = Pattern::subtree_of(&Path::default())
+        .map_err(|error| NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error))?;
+    let published = (options.publications.iter().enumerate())
+        .map(|(number, (pattern, url))| (pattern.clone(), url.as_str(), TopicUse::Changes(number)));
+    let consumed = (options.consumed.iter())
+        .map(|(pattern, url)| (pattern.clone(), url.as_str(), TopicUse::Commands { stamps }));
+    let replicated =
+        (options.topics.iter()).map(|url| (whole.clone(), url.as_str(), TopicUse::Replicas));
+    Ok(published.chain(consumed).chain(replicated).collect())
 }
 
 pub(super) type Topic = (StoreName, Pattern, TransportUrl, TopicUse);

@@ -53,7 +53,8 @@ use crate::net::transports::{check_link_options, radio, transports, urls, with_k
 use crate::node::admission::{access_file, principals, user_key};
 use crate::node::builder::NodeBuilder;
 use crate::node::checks::{
-    Topic, check_exact_forwards, check_member, check_rules, stores, topics, warn_of_lacking_targets,
+    Topic, check_exact_forwards, check_member, check_rules, paused_topics, stores, topics,
+    warn_of_lacking_targets,
 };
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
@@ -61,6 +62,7 @@ use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
+use crate::setup::merging::Merge;
 use crate::topics::TopicTask;
 use crate::topics::messages::commands;
 
@@ -75,7 +77,10 @@ pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, Nod
 }
 
 async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
-    let configured = KeptOptions::configured(&builder.stores);
+    let mut setup = Merge::new(real_dir(&builder).map(FilePath::to_owned), &builder.stores)?;
+    if let Some(time) = builder.history.or(setup.saved.history()) {
+        builder = builder.keep_history(time);
+    }
     let joined = follow_invitation(&mut builder)?;
     let registry = transports(&builder.transports, builder.links_max)?;
     let connects = urls(&registry, &builder.connects)?;
@@ -109,8 +114,8 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     )
     .await?;
     introduce(&mut engine, &network, data.as_deref());
-    let mut plan = StorePlan::check(&mut builder, data.as_deref(), &network)?;
-    let kept = KeptOptions::open(real_dir(&builder), &mut plan.stores, &configured)?;
+    let plan = StorePlan::check(&mut builder, data.as_deref(), &network, &mut setup)?;
+    let kept = KeptOptions::new(setup.dir.clone(), &plan.stores);
 
     let parts = DriverParts {
         engine,
@@ -134,10 +139,14 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         driver.handle(Input::Access(AccessList::default()));
     }
     let fetching = plan.fetching_stores();
-    let running = run_driver(driver, plan.stores, &functions).await?;
-    kept.save_at_start().await;
+    let running = run_driver(driver, plan.stores, &functions).await;
+    let running = running.map_err(|error| setup.explain(error))?;
 
     let mut outside = JoinSet::new();
+    if let Err(error) = setup.save().await {
+        tracing::warn!("the set-up is not saved yet: {error}");
+        outside.spawn(setup.save_later());
+    }
     let stores = RunningStores {
         node: NodeHandle {
             shared: ends.shared.clone(),
@@ -156,7 +165,12 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
                 .follow(),
         );
     }
-    spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
+    spawn_topics(
+        &mut outside,
+        (plan.topics, plan.paused),
+        &ends.shared,
+        &network,
+    )?;
     outside.spawn(collect_attributions(stores.node.clone()));
     for store in fetching {
         outside.spawn(Fetcher::new(stores.node.clone(), store).run());
@@ -303,14 +317,17 @@ struct StorePlan {
     /// The name that addresses any member of the cluster. `None`: the node is not a member.
     any: Option<NodeName>,
     topics: Vec<Topic>,
+    /// The saved topics that this start omits.
+    paused: Vec<Topic>,
 }
 
 impl StorePlan {
-    /// Moves the store options out of the builder, and validates them.
+    /// Moves the store options out of the builder, validates them, and adds the saved ones.
     fn check(
         builder: &mut NodeBuilder,
         data: Option<&dyn DataDirectory>,
         network: &Network,
+        setup: &mut Merge,
     ) -> Result<Self, NodeError> {
         let mut stores = stores(take(&mut builder.stores), data, &builder.store_defaults)?;
         let stored = data
@@ -321,8 +338,12 @@ impl StorePlan {
         check_exact_forwards(&stores)?;
         warn_of_lacking_targets(&builder.name, &stores);
         let any = check_member(&stores, &network.listens, builder.root_key.is_some())?;
+        setup.take_given(&builder.name, builder.history, &mut stores);
         let topics = topics(&network.registry, &stores)?;
+        let stores = stores.into_iter().map(|options| setup.complete(options));
+        let stores = stores.collect::<Result<Vec<_>, _>>()?;
         Ok(Self {
+            paused: paused_topics(&stores, &topics)?,
             stores,
             stored,
             any,
@@ -338,11 +359,9 @@ impl StorePlan {
             .collect()
     }
 
-    fn strong_stores(&self) -> impl Iterator<Item = StoreName> {
-        self.stores
-            .iter()
-            .filter(|options| options.kind.cluster().is_some())
-            .filter_map(|options| options.name.clone().ok())
+    fn strong_stores(&self) -> impl Iterator<Item = &StoreOptions> {
+        let stores = self.stores.iter();
+        stores.filter(|options| options.kind.cluster().is_some())
     }
 }
 
@@ -518,11 +537,12 @@ fn spawn_history_upkeep(outside: &mut JoinSet<()>, builder: &NodeBuilder, node: 
 
 fn spawn_topics(
     outside: &mut JoinSet<()>,
-    topics: Vec<Topic>,
+    (running, paused): (Vec<Topic>, Vec<Topic>),
     shared: &Arc<Shared>,
     network: &Network,
 ) -> Result<(), NodeError> {
-    for (number, (store, pattern, url, used_for)) in topics.into_iter().enumerate() {
+    let first_paused = running.len();
+    for (number, (store, pattern, url, used_for)) in running.into_iter().chain(paused).enumerate() {
         let task = TopicTask {
             shared: shared.clone(),
             registry: network.registry.clone(),
@@ -531,6 +551,7 @@ fn spawn_topics(
             pattern,
             url,
             used_for,
+            is_paused: number >= first_paused,
             seed: random_seed()?,
             warned: Default::default(),
             lead: None,

@@ -51,6 +51,11 @@ impl Check {
         &self.pattern
     }
 
+    #[must_use]
+    pub fn formula_text(&self) -> &str {
+        &self.text
+    }
+
     /// Returns the paths at which the changes may have added, changed or removed a record, keyed by their text. `trees`
     /// are the trees before and after the changes.
     pub(crate) fn touched<'a>(

@@ -29,6 +29,11 @@ pub struct OutletOptions {
     pub modes: Vec<ForwardMode>,
     /// For each forward that keeps removed data, the pattern of its records.
     pub records: Vec<Option<dhlrs_path::Pattern>>,
+    /// The number of forwards at the end of the list that collect changes, and send nothing.
+    pub paused: usize,
+    /// Whether a cursor of the log that belongs to no outlet is kept until the next checkpoint, with its backlog. The data
+    /// directories of 0.1 do not say which outlets they have.
+    pub spares_unknown: bool,
     /// The topic options of each publication.
     pub topics: Vec<TopicOptions>,
     /// On-disk storage for backlogs. `None`: the backlogs stay in memory.

@@ -191,6 +191,10 @@ impl Forwards {
         for outlet in self.outlets_mut() {
             outlet.backlog.configured_bytes_max = bytes_max;
         }
+        for running in self.list.iter_mut().rev().take(options.paused) {
+            running.outlet.is_paused = true;
+        }
+        self.spooling.spares_orphans = options.spares_unknown && self.setting.duty == Duty::Alone;
         for (running, records) in self.list.iter_mut().zip(options.records) {
             running.outlet.records = records;
         }

@@ -207,18 +207,37 @@ fn keep_lets_no_empty_value_replace_a_record() {
 }
 
 #[test]
-fn a_start_with_a_mistyped_target_spares_the_spool_until_a_checkpoint() {
-    for (readings, is_lost) in [(1, false), (200, true)] {
+fn a_forward_that_is_not_saved_keeps_its_backlog_until_a_checkpoint() {
+    for (before, meanwhile, is_lost) in [(3, 1, false), (210, 1, false), (210, 200, true)] {
         let mut gateway = Gateway::new(Options::default());
-        gateway.measure_offline(210);
+        gateway.measure_offline(before);
         gateway.options.target = "base/main/oders/site";
+        gateway.options.spares_unknown = true;
         gateway.restart();
-        gateway.measure_offline(readings);
+        gateway.measure_offline(meanwhile);
         gateway.options = Options::default();
         gateway.restart();
         assert_eq!(has_gap(&mut gateway), is_lost);
-        assert_eq!(gateway.arrived.len(), if is_lost { 0 } else { 211 });
+        let expected = if is_lost { 0 } else { before + meanwhile };
+        assert_eq!(gateway.arrived.len() as u64, expected as u64);
     }
+}
+
+#[test]
+fn a_paused_forward_sends_nothing_and_keeps_its_backlog_through_checkpoints() {
+    let mut gateway = Gateway::new(Options::default());
+    gateway.measure_offline(10);
+    gateway.options.is_paused = true;
+    gateway.restart();
+    gateway.measure_offline(500);
+    gateway.restart();
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.arrived.len(), 0);
+
+    gateway.options.is_paused = false;
+    gateway.restart();
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.arrived.len(), 510);
 }
 
 #[test]

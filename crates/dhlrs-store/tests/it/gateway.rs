@@ -95,6 +95,8 @@ pub(crate) struct Options {
     pub(crate) is_logged: bool,
     pub(crate) is_restored: bool,
     pub(crate) defers_syncs: bool,
+    pub(crate) is_paused: bool,
+    pub(crate) spares_unknown: bool,
 }
 
 impl Default for Options {
@@ -108,6 +110,8 @@ impl Default for Options {
             is_logged: true,
             is_restored: false,
             defers_syncs: false,
+            is_paused: false,
+            spares_unknown: false,
         }
     }
 }
@@ -192,6 +196,8 @@ impl Gateway {
             backlog_bytes_max: options.bytes_max,
             modes: vec![options.mode],
             records: vec![options.records.map(|records| records.parse().unwrap())],
+            paused: usize::from(options.is_paused),
+            spares_unknown: options.spares_unknown,
             topics: vec![TopicOptions {
                 shown: "history".to_owned(),
                 has_lists: false,

@@ -139,6 +139,8 @@ fn check_public(folder: &Path, args: &ServeArgs) -> Result<(), Failure> {
     let public = resolved(folder);
     for (option, path) in private {
         match path.as_deref().map(resolved) {
+            // The server hides dotfiles, so an application may lie beside the default data.
+            Some(path) if path.starts_with(public.join(".dhlrs")) => {}
             Some(path) if path.starts_with(&public) => {
                 return Err(refusal(&format!("contains {option} {}", path.display())));
             }

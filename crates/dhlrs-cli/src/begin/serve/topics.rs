@@ -26,14 +26,10 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
         .map(|topic| &topic.url)
         .chain(replicated)
         .try_for_each(|url| check_scheme(url, &BROKERS))?;
-    if topics().any(|topic| !is_mqtt(topic.url.scheme()))
-        && args.data.is_none()
-        && args.member.cluster.is_none()
-    {
-        let why = "--publish and --consume need --data: an in-memory store is empty after each start, so a restart \
+    if topics().any(|topic| !is_mqtt(topic.url.scheme())) && args.memory {
+        let why = "--publish and --consume need a data directory: an in-memory store is empty after each start, so a restart \
          would clear its topics too";
-        return Err(Failure::new(FailureKind::Usage, why)
-            .hint("specify a directory with --data DIR, which is created if it is missing"));
+        return Err(Failure::new(FailureKind::Usage, why).hint("leave out --memory"));
     }
     brokers::register(builder, &credentials(args)?, args.tls_ca.as_deref())
 }

@@ -94,7 +94,8 @@ fn a_backup_names_missing_attachments_and_keeps_the_option_that_fetches_them() {
 
     hub.node.kill();
     let hub = Host::on(hub.world, "restored", "--store main=replicated");
-    assert_eq!(hub.run("cat restored/store-options").ok(), "");
+    let saved = hub.run("dhlrs setup list --data restored").ok();
+    assert!(saved.contains("attachments\tmain\n"), "{saved}");
 }
 
 #[test]

@@ -25,14 +25,9 @@ impl Forwarding<'_> {
     /// Resumes the forwards when the store has opened. New forwards start at the current revision.
     pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         self.forwards.has_history = true;
+        self.end_or_spare(out);
         self.begin_publications(first_time);
-        self.end_forwards(out);
         out.extend(super::reported_gaps::decoding_warnings(&self.state.head).map(Output::Warning));
-        if self.forwards.spooling.spares_orphans {
-            let warning = "the spool has the backlog of a forward or publication that is no longer configured. To keep the \
-                           backlog, restart with that option now: the next checkpoint drops it";
-            out.push(Output::Warning(warning.to_owned()));
-        }
         let is_restored =
             first_time && self.state.config.restored && self.forwards.setting.reports_gaps;
         for running in &mut self.forwards.list {
@@ -81,15 +76,29 @@ impl Forwarding<'_> {
         }
     }
 
+    fn end_or_spare(&mut self, out: &mut Outputs) {
+        let has_unknown = !self.unknown_forwards().is_empty() || !self.unknown_topics().is_empty();
+        self.forwards.spooling.spares_orphans &= has_unknown;
+        if self.forwards.spooling.spares_orphans {
+            let warning = "the store has a forward or publication that this start omits, and that the data directory has not \
+                           saved. To keep its backlog, restart with that option now: the next checkpoint drops it";
+            return out.push(Output::Warning(warning.to_owned()));
+        }
+        self.end_publications();
+        self.end_forwards(out);
+    }
+
+    fn unknown_forwards(&self) -> Vec<ForwardId> {
+        let logged = self.state.head.forwards.keys().copied();
+        logged
+            .filter(|id| self.forwards.outlets().all(|outlet| outlet.id != *id))
+            .collect()
+    }
+
     /// Forgets the cursors of forwards that are no longer configured. Such a forward gets no further changes, so it
     /// could resume only with a gap.
     pub(crate) fn end_forwards(&mut self, out: &mut Outputs) {
-        let is_configured = |id: &ForwardId| self.forwards.outlets().any(|outlet| outlet.id == *id);
-        let known = self.state.head.forwards.iter();
-        let ended = known.filter(|(id, cursor)| {
-            !is_configured(id) && !self.forwards.spares(id, cursor.revision)
-        });
-        let ended: Vec<ForwardId> = ended.map(|(id, _)| *id).collect();
+        let ended = self.unknown_forwards();
         if ended.is_empty() {
             return;
         }

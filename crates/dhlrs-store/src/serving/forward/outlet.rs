@@ -33,6 +33,8 @@ pub(crate) struct Outlet {
     pub(super) mode: ForwardMode,
     /// The records of a forward that keeps removed data. `None`: only the items of lists are replaced whole.
     pub(super) records: Option<Pattern>,
+    /// Whether a forward only collects changes.
+    pub(super) is_paused: bool,
     pub(super) backlog: Backlog,
     /// The newest gaps. They are valid only while this process sends.
     pub(super) gaps: Gaps,
@@ -55,6 +57,7 @@ impl Outlet {
             target,
             mode: ForwardMode::Plain,
             records: None,
+            is_paused: false,
             backlog: Backlog::new(id, bytes_max as u64),
             gaps: Gaps::default(),
             logged_gaps: Gaps::default(),

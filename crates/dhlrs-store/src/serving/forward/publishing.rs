@@ -379,7 +379,6 @@ impl Forwarding<'_> {
 
     /// Resumes the publications when the store has opened.
     pub(super) fn begin_publications(&mut self, first_time: bool) {
-        self.end_publications();
         for own in &mut self.forwards.publishing {
             let head = &self.state.head;
             own.outlet.take_up(head, first_time);
@@ -396,9 +395,17 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Forgets the publications that are no longer configured. The gaps of a forward are kept, so that the store
-    /// notices if the forward is configured again.
+    /// Forgets the publications that are no longer configured.
     pub(crate) fn end_publications(&mut self) {
+        for publication in self.unknown_topics() {
+            self.state
+                .log_and_replay(Record::TopicEnded { publication });
+        }
+    }
+
+    /// Returns the cursors and gaps of unconfigured publications. The gaps of a forward are not among them, so that the store
+    /// notices if the forward is configured again.
+    pub(super) fn unknown_topics(&self) -> Vec<ForwardId> {
         let is_configured = |id: &ForwardId| {
             self.forwards
                 .outlets()
@@ -409,16 +416,9 @@ impl Forwarding<'_> {
             cursor.revision == 0
                 && from_cursor::<Gaps>(cursor).is_ok_and(|gaps| gaps.source.is_some())
         };
-        let ended = self.state.head.topics.iter().filter(|(id, cursor)| {
-            !is_configured(id)
-                && !is_of_forward(cursor)
-                && !reported_gaps::is_incoming(id)
-                && !self.forwards.spares(id, cursor.revision)
+        let unknown = self.state.head.topics.iter().filter(|(id, cursor)| {
+            !is_configured(id) && !is_of_forward(cursor) && !reported_gaps::is_incoming(id)
         });
-        let ended: Vec<ForwardId> = ended.map(|(id, _)| *id).collect();
-        for publication in ended {
-            self.state
-                .log_and_replay(Record::TopicEnded { publication });
-        }
+        unknown.map(|(id, _)| *id).collect()
     }
 }

@@ -13,6 +13,7 @@ use crate::serving::forward::{Duty, Forwards, reported_gaps};
 use crate::state::head::Head;
 
 enum Condition<'a> {
+    Paused,
     Stopped(&'a str),
     Refused(&'a Refusal),
     StandsBy,
@@ -27,6 +28,7 @@ impl Forwards {
             .as_ref()
             .or(running.mending.failure.as_ref());
         match (&running.stopped, failure, self.setting.duty) {
+            _ if running.outlet.is_paused => Condition::Paused,
             (Some(why), ..) => Condition::Stopped(why),
             _ if cursor.is_some_and(|cursor| cursor.stopped) => Condition::Stopped("stopped"),
             (_, Some(refusal), _) => Condition::Refused(refusal),
@@ -43,11 +45,13 @@ impl Forwards {
                 .or(head.forwards.get(&running.outlet.id));
             let condition = self.condition(running, head);
             let phase = match condition {
+                Condition::Paused => PartPhase::Paused,
                 Condition::Stopped(_) => PartPhase::Stopped,
                 Condition::Refused(_) => PartPhase::Waiting,
                 Condition::StandsBy | Condition::Running => PartPhase::Running,
             };
             let state = match condition {
+                Condition::Paused => "paused",
                 Condition::Stopped(why) => why,
                 Condition::Refused(_) => "waiting for the target",
                 Condition::StandsBy => "standing by for the leader",
@@ -85,6 +89,13 @@ impl Forwards {
     fn sending_problem(&self, running: &Running, head: &Head) -> Option<Problem> {
         let store = self.sender.store();
         let (kind, why) = match self.condition(running, head) {
+            Condition::Paused => {
+                let message = format!(
+                    "{}: paused, because the node was started without this forward. Its changes are collected",
+                    running.outlet.name()
+                );
+                return Some(Problem::new(ProblemKind::ForwardPaused, message));
+            }
             Condition::Stopped(why) => (
                 ProblemKind::ForwardStopped,
                 format!(

@@ -47,6 +47,10 @@ impl Sending<'_> {
 
     /// Sends all messages that can be sent now.
     pub(super) fn pump(&mut self) {
+        if self.running.outlet.is_paused {
+            self.keep_within_bound();
+            return;
+        }
         self.pump_messages();
         self.send_notice();
     }

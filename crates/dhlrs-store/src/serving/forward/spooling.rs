@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use crate::config::outlets::Spool;
 use crate::durable::chunk::Span;
-use crate::durable::cursor::ForwardId;
 use crate::durable::image::Image;
 use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::port::strong::StrongOutput;
 use crate::port::work::{Task, Work};
 use crate::port::{Output, Outputs};
-use crate::serving::forward::{Duty, Forwards};
+use crate::serving::forward::Forwards;
 use crate::state::State;
 
 /// The pause after a job has failed, in ms.
@@ -24,7 +23,7 @@ pub(super) struct Spooling {
     pub(super) spool: Option<Arc<dyn Spool>>,
     /// The chunks of outlets that are not configured in this process. They are deleted when their cursors are removed.
     orphans: Vec<Span>,
-    /// Whether the log and `orphans` together still contain the complete backlogs of the unconfigured outlets.
+    /// Whether the unconfigured outlets keep their cursors. Until a checkpoint, the log and `orphans` contain their backlogs.
     pub(super) spares_orphans: bool,
     obsolete: Vec<Span>,
     is_busy: bool,
@@ -59,18 +58,9 @@ impl Forwards {
                 outlet.backlog.adopt(span);
             }
         }
-        self.spooling.spares_orphans = self.setting.duty == Duty::Alone && !spans.is_empty();
         self.spooling.orphans = spans;
         self.spooling.spool = Some(spool);
         self.note_room(room_bytes);
-    }
-
-    /// Whether a forward or publication that is no longer configured keeps its cursor at `revision`. The cursor is kept
-    /// so that a mistyped option does not destroy days of unsent changes.
-    pub(super) fn spares(&self, outlet: &ForwardId, revision: u64) -> bool {
-        let is_unsent =
-            |span: &Span| span.outlet == *outlet && span.upto > revision && span.amount.changes > 0;
-        self.spooling.spares_orphans && self.spooling.orphans.iter().any(is_unsent)
     }
 
     /// Begins the next job, and passes on the images and warnings that are due.
