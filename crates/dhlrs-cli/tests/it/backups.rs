@@ -228,15 +228,17 @@ fn a_backup_begins_one_incarnation_and_has_the_key_the_rules_and_the_files() {
 }
 
 #[test]
-fn history_goes_after_its_time_and_only_with_the_option() {
+fn history_is_kept_without_the_option_and_goes_only_after_its_time() {
     let host = Host::with("--keep-history 1d");
+    host.node.kill();
+    let host = Host::on(host.world, "data", "");
     host.run(&format!(
-        "{PHOTO}; dhlrs rm //main/shop; dhlrs attachments prune //main"
+        "{PHOTO}; dhlrs rm //main/shop; dhlrs attachments prune //main; dhlrs setup drop keep-history --data data"
     ))
     .ok();
     host.node.kill();
     let host = Host::on(host.world, "data", "");
-    until("the status has it", || {
+    until("the status has the history that is left", || {
         host.run("dhlrs status").ok().contains("history_stuck")
     });
     host.node.kill();

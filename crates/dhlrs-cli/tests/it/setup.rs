@@ -138,7 +138,6 @@ fn an_omitted_forward_collects_in_its_mode_and_sends_only_when_it_is_given_again
     shop.dhlrs(&world, &["checkpoint", "//main"]).ok();
     shop.dhlrs(&world, &["set", "//main/orders.b", "2"]).ok();
     shop.dhlrs(&world, &["rm", "//main/orders.a"]).ok();
-    shop.dhlrs(&world, &["checkpoint", "//main"]).ok();
     shop.dhlrs(&world, &["wait", "centre/main/main"]).ok();
     shop.dhlrs(&world, &["set", "centre/main/main/reached", "1"])
         .ok();

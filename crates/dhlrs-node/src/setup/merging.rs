@@ -141,13 +141,14 @@ impl Merge {
 
     /// Names the saved options as a possible cause, if a store refuses its options.
     pub(crate) fn explain(&self, error: NodeError) -> NodeError {
-        if error.kind() != NodeErrorKind::Config || self.omitted().next().is_none() {
+        let has_omitted = self.omitted().any(|part| part.store().is_some());
+        if error.kind() != NodeErrorKind::Config || !has_omitted {
             return error;
         }
         let message = format!(
             "{error}. The saved options of earlier starts apply too: `dhlrs setup list` shows them"
         );
-        NodeError::caused_by(NodeErrorKind::Config, message, error)
+        NodeError::caused_by(error.kind(), message, error)
     }
 
     /// Saves the given options. Call it once the stores have accepted them.

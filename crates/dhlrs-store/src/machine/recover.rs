@@ -29,10 +29,10 @@ pub(super) struct Recovery {
 }
 
 impl Store {
-    /// Whether the log matches the configured authority, name and root key. If not, the store does not open.
+    /// Whether the log matches the configured authority, name, root key and checks. If not, the store does not open.
     #[must_use]
     pub fn is_as_asked(&self) -> bool {
-        self.kind.check(&self.state, &self.setup).is_ok()
+        self.kind.check(&self.state, &self.setup).is_ok() && self.require_kind_with_checks().is_ok()
     }
 
     /// Closes the store for writes until its log has been read again.

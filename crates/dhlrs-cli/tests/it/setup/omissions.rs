@@ -153,7 +153,7 @@ impl<'a> Case<'a> {
         run(&self.world, &format!("DHLRS_URL={} dhlrs {line}", node.url))
     }
 
-    /// Adds an order and tries an invalid one. The checkpoints let the node remove its log.
+    /// Adds an order and tries an invalid one. A checkpoint moves the backlog to the spool.
     fn work(&mut self, node: &Started) {
         let n = self.orders.len() as u64 + 1;
         self.ask(node, &format!("set ///orders.o{n}.n {n}")).ok();
@@ -161,9 +161,14 @@ impl<'a> Case<'a> {
         if self.has("check") {
             self.ask(node, "set ///orders.invalid.n 0").fails(3);
         }
-        for filler in 0..2 {
-            self.ask(node, &format!("set ///filler {n}{filler}")).ok();
+        self.ask(node, &format!("set ///filler {n}")).ok();
+        if !self.fixed.contains("--cluster") && !self.has("cluster") {
             self.ask(node, "checkpoint //").ok();
+        }
+        self.ask(node, &format!("set ///filler -- -{n}")).ok();
+        if self.has("keep-history") {
+            // A log as small as this one is not pruned anyway.
+            assert!(self.ask(node, "status --json").ok().contains("history_bytes"));
         }
     }
 
@@ -379,7 +384,7 @@ fn an_invited_node_loses_nothing() {
         "--name hub/main --access keys --store field=replicated",
     );
     let invitation = hub
-        .dhlrs(&world, &["invite", "van/main", "write", "field"])
+        .dhlrs(&world, &["invite", "van/main", "--write", "field"])
         .ok();
     let mut case = Case::new(
         world,
