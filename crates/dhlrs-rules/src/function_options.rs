@@ -18,6 +18,8 @@ pub struct FunctionOptions {
     /// The age in ms after which a call is no longer attempted. `None`: calls do not expire.
     pub(crate) age_ms_max: Option<u64>,
     pub(crate) is_ordered: bool,
+    /// Whether the process lacks the function, so that its calls are never given up.
+    pub(crate) is_missing: bool,
 }
 
 impl FunctionOptions {
@@ -27,6 +29,15 @@ impl FunctionOptions {
     /// The default options.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// The options of a function that the process was started without. Its calls wait in order for a later start.
+    #[doc(hidden)]
+    pub fn missing() -> Self {
+        Self {
+            is_missing: true,
+            ..Self::new().ordered()
+        }
     }
 
     /// Sets the timeout of each attempt, in ms. The default is [`CALL_MS_MAX`].

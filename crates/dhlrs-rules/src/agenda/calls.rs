@@ -115,10 +115,12 @@ impl Agenda {
         let asked_ns = i64::try_from(asked_ms.saturating_mul(1_000_000)).unwrap_or(i64::MAX);
         let asked_ns = asked_ns.min(FAILING_NS_MAX);
         let tries_left = self.outbox.tries_left(key);
+        let is_missing = self.outbox.is_missing(&function);
         let how_long = match tries_left {
             Some(0) => return self.give_up(now, key, &named, &why),
             Some(1) => "once".to_owned(),
             Some(left) => format!("up to {left} times"),
+            None if is_missing => "until the node has the function".to_owned(),
             None if self.outbox.age_ms_max(key).is_some() => "until it expires".to_owned(),
             None => "for a day".to_owned(),
         };
@@ -126,6 +128,7 @@ impl Agenda {
             None => self.warn(format!(
                 "rule {rule}: {named} has failed, and is retried {how_long} (see `pending.{rule}.{key}`): {why}"
             )),
+            Some(_) if is_missing => {}
             Some(since) if tries_left.is_none() && time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);
             }

@@ -132,6 +132,11 @@ impl Outbox {
             .age_ms_max
     }
 
+    pub(super) fn is_missing(&self, function: &Text) -> bool {
+        let callee = self.functions.get(function);
+        callee.is_some_and(|callee| callee.options.is_missing)
+    }
+
     /// Adds a call, unless it is already pending.
     pub(super) fn add(&mut self, call: Call) {
         let key = record_key(call.of, call.from);

@@ -75,8 +75,9 @@ const MEMBER: &[&str] = &[
 const LEARNER: &[&str] = &["--never-vote"];
 const INVITED: &[&str] = &["--join {invitation}"];
 
-/// The options that are left out together, because the first is required by the others.
-const DEPENDANTS: [&str; 7] = [
+/// The options that are left out together. The others require the first, or are of no use without it.
+const DEPENDANTS: [&str; 8] = [
+    "store function function-options function-arg root-key admin evict-after",
     "root-key admin evict-after",
     "function function-options function-arg",
     "tls-cert tls-key http-plain",
@@ -168,7 +169,11 @@ impl<'a> Case<'a> {
         self.ask(node, &format!("set ///filler -- -{n}")).ok();
         if self.has("keep-history") {
             // A log as small as this one is not pruned anyway.
-            assert!(self.ask(node, "status --json").ok().contains("history_bytes"));
+            assert!(
+                self.ask(node, "status --json")
+                    .ok()
+                    .contains("history_bytes")
+            );
         }
     }
 
@@ -192,7 +197,10 @@ impl<'a> Case<'a> {
                     meanwhile(self, &node);
                     node.process.stop("-TERM").unwrap();
                 }
-                Err(log) => assert!(left_out.iter().any(|name| REQUIRED.contains(name)), "{log}"),
+                Err(log) => assert!(
+                    left_out.first().is_some_and(|name| REQUIRED.contains(name)),
+                    "{log}"
+                ),
             }
         }
         let node = self.start(&[]).unwrap();

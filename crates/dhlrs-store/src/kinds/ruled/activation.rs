@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step};
+use dhlrs_rules::{
+    Changes, FunctionOptions, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step,
+};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::Concluded;
@@ -387,8 +389,14 @@ impl Ruled {
         let mut reasoner =
             Reasoner::with_options(rules, self.functions.clone(), Options::of_store(self.id))
                 .ok()?;
-        for (function, options) in cx.setup.functions.iter().flatten() {
-            reasoner.set_function_options(function, *options);
+        if let Some(known) = &cx.setup.functions {
+            let called = reasoner.rules().called().into_iter().map(str::to_owned);
+            for function in Vec::from_iter(called) {
+                reasoner.set_function_options(&function, FunctionOptions::missing());
+            }
+            for (function, options) in known {
+                reasoner.set_function_options(function, *options);
+            }
         }
         reasoner.set_pace(self.pace);
         reasoner.limit_steps(own_facts::STEP_CHANGES_MAX);
