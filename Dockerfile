@@ -13,7 +13,7 @@ RUN git init --quiet \
 
 FROM debian:bookworm-slim
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 \
+    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 tini \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 dhlrs \
     && useradd --uid 10001 --gid 10001 --create-home dhlrs \
@@ -23,5 +23,7 @@ COPY --from=build /out/LICENSE-* /usr/share/doc/dhlrs/
 USER 10001:10001
 WORKDIR /data
 VOLUME /data
+# Process 1 must reap the orphans of the programs that rules call. tini does so, and passes signals on to the node.
+ENTRYPOINT ["tini", "--"]
 # This command listens only on loopback, because any other address needs tokens. See docs/guides/containers.md.
 CMD ["dhlrs", "serve", "--data", "/data"]

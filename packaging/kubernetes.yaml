@@ -66,7 +66,8 @@ spec:
         - name: shop
           # Put the name of your registry in front.
           image: dhlrs:0.1.3
-          command:
+          # `command` would replace the init of the image.
+          args:
             - dhlrs
             - serve
             - --cluster=shop
@@ -114,10 +115,11 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sleep, "5"] }
-          # Each member keeps the whole store in memory: raise this request as the store grows. Under a memory limit, a
-          # member refuses new data at about half of that limit.
+          # Each member keeps the whole store in memory, and refuses new data at about half of this limit. Raise the
+          # request and the limit together as the store grows.
           resources:
-            requests: { cpu: 250m, memory: 256Mi }
+            requests: { cpu: 250m, memory: 1Gi }
+            limits: { memory: 1Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -165,6 +165,10 @@ const USUAL: &[Need] = &[
         is_there: || has(&["mosquitto", "mosquitto_pub"]),
     },
     Need {
+        packages: "tini",
+        is_there: || has(&["tini"]),
+    },
+    Need {
         packages: "strace",
         is_there: || has(&["strace"]),
     },

@@ -5,10 +5,14 @@ mod backups;
 mod container;
 pub(crate) mod files;
 
-use dhlrs_process_testkit::until;
+use std::fs;
+
+use dhlrs_broker_testkit::{skip, skip_without};
+use dhlrs_process_testkit::{signal, until};
 
 use crate::cluster::hosts::{HUB, Network};
 use crate::cluster::member::Member;
+use crate::world::{Running, World};
 use container::{Container, Probe, Spec, address, curl};
 use files::Project;
 
@@ -79,6 +83,41 @@ fn a_single_node_restarts_on_a_volume_of_a_supplementary_group() {
         node.says("ready ")
     });
     assert_eq!(keys[0], keys[1]);
+}
+
+#[test]
+fn the_init_of_the_image_reaps_orphans_and_passes_signals_on() {
+    let world = World::new();
+    let isolated = || {
+        let mut command = world.program("unshare");
+        command.args(["--map-root-user", "--pid", "--fork", "--kill-child"]);
+        command
+    };
+    if skip_without(&["tini", "unshare"]) {
+        return;
+    }
+    if !isolated().arg("true").output().unwrap().status.success() {
+        return skip("it needs a PID namespace");
+    }
+    let children = |parent: &str| {
+        let list = fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"));
+        Vec::from_iter(list.unwrap().split_whitespace().map(str::to_owned))
+    };
+    // The subshell leaves an orphan, as the background job of a called program does.
+    let script = r#"(true &); exec "$0" serve --listen ws://127.0.0.1:0"#;
+    let mut command = isolated();
+    command.args(files::entry_point());
+    let child = command
+        .args(["sh", "-c", script, env!("CARGO_BIN_EXE_dhlrs")])
+        .spawn()
+        .unwrap();
+    let outer = child.id().to_string();
+    let mut node = Running::of(child);
+    node.line();
+    let init = children(&outer).remove(0);
+    until("only the node is left", || children(&init).len() == 1);
+    signal(&init, "-TERM").unwrap();
+    assert_eq!(node.end().code, 0);
 }
 
 #[test]

@@ -66,7 +66,7 @@ impl Project {
         let mut specs = Vec::new();
         for (name, service) in file["services"].as_object().unwrap() {
             assert_eq!(service["image"], IMAGE);
-            assert!(service["depends_on"].is_null());
+            assert!(service["depends_on"].is_null() && service["entrypoint"].is_null());
             for volume in strings(&service["volumes"]) {
                 // Compose reads a name of one letter as a Windows drive.
                 let (name, _) = volume.split_once(':').unwrap();
@@ -144,7 +144,10 @@ impl Project {
     fn pod(&self, pod: &Json, service: &Json, kubectl: &str) -> Spec {
         let container = &pod["containers"][0];
         assert_eq!(container["image"], IMAGE);
-        let command = strings(&container["command"]);
+        // It would replace the image's init.
+        assert!(container["command"].is_null());
+        assert!(container["resources"]["limits"]["memory"].is_string());
+        let command = strings(&container["args"]);
         let hook = string(&container["lifecycle"]["preStop"]["exec"]["command"][1]);
         let grace = pod["terminationGracePeriodSeconds"].as_u64().unwrap();
         assert!(seconds(&hook) + drain_seconds(&command) < grace);
@@ -207,7 +210,7 @@ impl Project {
 pub(super) fn image() -> Spec {
     let file = repository_file("Dockerfile");
     let instruction = |name| file.lines().find_map(|line| line.strip_prefix(name));
-    assert!(file.contains(IMAGE) && instruction("ENTRYPOINT ").is_none());
+    assert!(file.contains(IMAGE));
     // Commands keep the user's key in the home directory.
     assert!(file.contains("--create-home"));
     Spec {
@@ -215,6 +218,15 @@ pub(super) fn image() -> Spec {
         user: instruction("USER ").unwrap().to_owned(),
         ..Spec::default()
     }
+}
+
+/// The init of the image, and its arguments.
+pub(super) fn entry_point() -> Vec<String> {
+    let file = repository_file("Dockerfile");
+    let words = file
+        .lines()
+        .find_map(|line| line.strip_prefix("ENTRYPOINT "));
+    serde_json::from_str(words.unwrap()).unwrap()
 }
 
 pub(crate) fn repository_file(path: &str) -> String {
