@@ -400,12 +400,13 @@ export class DocumentStore {
   }
 
   /**
-   * Lets the store remove a bag node after `ttlMs`, or with `null` never.
+   * Lets the store remove a bag node after `ttlMs`, or with `null` never. `held` marks an entry that this process keeps renewing,
+   * such as its presence. Such an entry does not expire in the first 10 s after a restart or an election.
    *
-   * @type {(path: Path, ttlMs: number | null, options?: ReadOptions) => Promise<Written>}
+   * @type {(path: Path, ttlMs: number | null, options?: ReadOptions & { held?: boolean }) => Promise<Written>}
    */
-  async expire(path, ttlMs, options) {
-    return this._write(this._url(path), { method: "POST", query: { expire: ttlMs === null ? "never" : durationOf(ttlMs) } }, options);
+  async expire(path, ttlMs, { held, ...options } = {}) {
+    return this._write(this._url(path), { method: "POST", query: { expire: ttlMs === null ? "never" : durationOf(ttlMs), held } }, options);
   }
 
   /**

@@ -64,6 +64,13 @@ test("a write sets a time to live, and `expire` changes it", async () => {
   for await (const value of store.follow("brief")) if (value === null) break;
 });
 
+test("`held` marks an entry, so that no other held entry may lie inside it", async () => {
+  await store.set("present", { inner: 1 });
+  await store.expire("present", 900_000, { held: true });
+  await store.expire("present.inner", 900_000, { held: false });
+  await assert.rejects(store.expire("present.inner", 900_000, { held: true }), /inside the lock or kept entry/);
+});
+
 test("a lock is released after an error, and its loss aborts the signal", async () => {
   await assert.rejects(store.lock("l", () => store.lock("l", assert.fail, { wait: false })), /another holder/);
   assert.equal(await store.lock("l", () => 7, { wait: false }), 7);

@@ -236,7 +236,9 @@ export class DocumentStore {
      * @returns {Promise<Response>}
      */
     fetch(path: Path, { signal }?: ReadOptions): Promise<Response>;
-    expire(path: Path, ttlMs: number | null, options?: ReadOptions): Promise<Written>;
+    expire(path: Path, ttlMs: number | null, options?: ReadOptions & {
+        held?: boolean;
+    }): Promise<Written>;
     timeToLive(path: Path, options?: ReadOptions): Promise<number | null | undefined>;
     /**
      * Runs `work` while it holds a lock, and returns its result. Waiters get it in the order of their arrival, and wait out an outage.

@@ -83,6 +83,9 @@ class AtOneNode(unittest.TestCase):
         store.set("a", 1)
         store.expire("b", None)
         self.assertEqual([store.time_to_live(path) for path in "abd"], [None] * 3)
+        store.expire("d", 900, held=True)
+        with self.assertRaisesRegex(dhlrs.Error, "inside the lock or kept entry"):
+            store.expire("d.#0", 900, held=True)
         store.expire("c", 0.001)
         wait_until(lambda: store.get("c") is None, "removal")
 

@@ -39,6 +39,8 @@ pub(crate) struct Shared {
     pub(crate) news: Notify,
     /// The leader as last reported to the store; this member while it leads. `None`: no leader is known.
     pub(crate) leader: watch::Sender<Option<MemberId>>,
+    /// The last term in which the store has led. `None`: it has not led yet.
+    pub(crate) lead: Mutex<Option<Lead>>,
     pub(crate) catch_up: Mutex<CatchUp>,
     pub(crate) rollbacks: Mutex<Rollbacks>,
     /// The latencies between this member's proposals and their commits.
@@ -51,6 +53,16 @@ pub(crate) struct Shared {
     pub(crate) may_found: AtomicBool,
     /// Why the member is stopping. `None`: the member is running.
     pub(crate) stop: watch::Sender<Option<RaftError>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lead {
+    /// The number by which the store knows this leadership.
+    pub(crate) id: u64,
+    /// The Raft term.
+    pub(crate) term: u64,
+    /// Whether the store has removed the bag nodes that expired before it began to lead.
+    pub(crate) is_swept: bool,
 }
 
 /// The state after the last applied entry.
@@ -84,6 +96,7 @@ impl Shared {
             heard: Mutex::default(),
             news: Notify::new(),
             leader: watch::Sender::default(),
+            lead: Mutex::default(),
             catch_up: Mutex::default(),
             rollbacks: Mutex::default(),
             commits: Mutex::default(),

@@ -304,6 +304,7 @@ impl Store {
 
     fn finish(&mut self, now: Time, out: &mut Outputs) {
         self.go_on(now, out);
+        self.advance_sweep(out);
         if let Kind::Replicated(own) = &mut self.kind {
             own.check_clock(now, out);
             own.warn_of_merging(out);

@@ -174,7 +174,10 @@ impl State {
     pub(crate) fn takes_more(&self, id: RequestId, out: &mut Outputs) -> bool {
         let refusal = if !self.is_open() {
             self.unavailable()
-        } else if self.tickets.is_full() || !self.emitted.is_empty() {
+        } else if self.tickets.is_full()
+            || !self.emitted.is_empty()
+            || matches!(self.head.deadlines.sweep, deadlines::Sweep::Removing(_))
+        {
             Refusal::new(
                 RefusalKind::Overloaded,
                 "too many changes are waiting for the disk",

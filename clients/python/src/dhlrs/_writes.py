@@ -193,10 +193,14 @@ def add(
     return decode(answer.json.get("value"))
 
 
-def expire(store: Address, /, path: Path, ttl_s: float | None) -> Plan[None]:
-    """Sets the TTL of a bag node. `None` removes the TTL."""
+def expire(store: Address, /, path: Path, ttl_s: float | None, *, held: bool = False) -> Plan[None]:
+    """Sets the TTL of a bag node. `None` removes the TTL.
+
+    `held` marks an entry that this process keeps renewing, such as its presence. Such an entry does
+    not expire in the first 10 s after a restart or an election.
+    """
     time = "never" if ttl_s is None else duration_of(ttl_s)
-    yield Request("POST", store.url(path), {"expire": time})
+    yield Request("POST", store.url(path), {"expire": time, "held": flag_of(held)})
 
 
 def transaction(

@@ -4,7 +4,7 @@ use dhlrs_cluster::ClusterErrorKind;
 use futures_util::FutureExt;
 use serde_json::{Value as Json, json};
 
-use crate::lab::{Lab, soon, until};
+use crate::lab::{Lab, soon, until, wait_ms};
 
 /// A claim of a session that has ended.
 const CLAIM: &str = "00c0ffee00c0ffee-12";
@@ -83,4 +83,37 @@ async fn a_caller_that_waits_behind_other_data_is_refused() {
     assert_eq!(waited.unwrap_err().kind(), ClusterErrorKind::BadValue);
     two_rounds(&lab).await;
     assert_eq!(read(&lab, "locks.gate").await, json!({"note": 1}));
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_an_election_no_member_shows_an_expired_entry_unless_it_is_held() {
+    let lab = Lab::of_three().await;
+    let (store, ttl) = (lab[0].store(), std::time::Duration::from_secs(30));
+    for hundred in 0..20 {
+        let paths = Vec::from_iter((0..100).map(|n| format!("codes.c{hundred}x{n}")));
+        let edits = paths
+            .iter()
+            .map(|at| dhlrs_bag::Edit::set(at.parse().unwrap(), 1).into());
+        let write = store.transaction(Vec::from_iter(edits));
+        let write = paths
+            .iter()
+            .fold(write, |write, at| write.expire(at.as_str(), ttl));
+        write.await.unwrap();
+    }
+    store.set("presence", 1).hold(ttl).await.unwrap();
+    (0..3).for_each(|at| lab.stall(at));
+    wait_ms(40_000).await;
+    let reads = (0..3).map(|at| {
+        let store = lab[at].store();
+        async move {
+            let code = store.get("codes.c19x99").timeout(ttl).await.unwrap();
+            let presence = store.get("presence").await.unwrap();
+            (code.is_some(), presence.is_some())
+        }
+    });
+    lab.heal();
+    assert_eq!(
+        futures_util::future::join_all(reads).await,
+        [(false, true); 3]
+    );
 }

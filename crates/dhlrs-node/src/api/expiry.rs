@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{Reply, Request};
+use dhlrs_wire::{Reply, Request, Ttl};
 
 use crate::api::conversions::IntoPath;
 use crate::api::request::{RequestOptions, request_builder};
@@ -18,6 +18,13 @@ impl StoreHandle {
     /// A later `set` of the bag node clears its TTL, unless the write has a revision precondition, as `update` does.
     pub fn expire(&self, path: impl IntoPath, ttl: impl Into<Option<Duration>>) -> WriteBuilder {
         self.transaction(Vec::new()).expire(path, ttl)
+    }
+
+    /// Like [`expire`](Self::expire), for an entry that this process keeps renewing, such as its presence. A held entry
+    /// does not expire in the first 10 s after a restart or an election, so that its holder can renew it.
+    pub fn hold(&self, path: impl IntoPath, ttl: Duration) -> WriteBuilder {
+        self.transaction(Vec::new())
+            .with_ttl(path, Some(Ttl::new(ttl, true)))
     }
 
     /// Returns the time until a bag node expires, or `None` if it has no TTL. Fails if the bag node is missing.

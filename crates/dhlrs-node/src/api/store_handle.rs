@@ -286,6 +286,9 @@ impl StoreHandle {
             return Err(self.not_local("snapshot"));
         };
         let published = published.borrow();
+        if let Some(refusal) = &published.overdue {
+            return Err(refusal.clone().into());
+        }
         Ok((published.tree.clone(), published.revision))
     }
 

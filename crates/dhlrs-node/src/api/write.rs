@@ -178,6 +178,11 @@ impl SetBuilder {
         self.with_ttl(Ttl::new(ttl, false))
     }
 
+    /// Like [`ttl`](Self::ttl), for an entry that this process keeps renewing; see [`StoreHandle::hold`].
+    pub fn hold(self, ttl: Duration) -> Self {
+        self.with_ttl(Ttl::new(ttl, true))
+    }
+
     #[doc(hidden)]
     pub fn with_ttl(mut self, ttl: Ttl) -> Self {
         self.envelope

@@ -11,7 +11,7 @@ use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Bindings;
-use dhlrs_wire::{Answer, ProblemKind, Reply, Request, Revision};
+use dhlrs_wire::{Answer, ProblemKind, Refusal, Reply, Request, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -34,6 +34,8 @@ pub(crate) struct Published {
     pub(crate) bindings: Arc<Bindings>,
     /// See [`LocalTree::answers_reads`](crate::LocalTree::answers_reads).
     pub(crate) answers_reads: bool,
+    /// Why nobody may read the tree yet. `None`: it has no bag nodes that expired before the start.
+    pub(crate) overdue: Option<Refusal>,
     /// Whether the store is a replica that collects the principals of other authors.
     pub(crate) collects_attributions: bool,
 }

@@ -92,6 +92,8 @@ pub(crate) struct State {
     pub(crate) log: LimitedLog,
     /// Whether a store was opening when this turn began.
     was_opening: bool,
+    /// The stores that have read their logs, and are removing the bag nodes that expired before the start.
+    sweeping: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
     /// The number of logs that were checked in this round.
     checked_logs: usize,
     /// The queues from replicas to the tasks of topics, keyed by link.
@@ -127,6 +129,7 @@ impl State {
             results: VecDeque::new(),
             log: LimitedLog::new(),
             was_opening: true,
+            sweeping: BTreeMap::new(),
             checked_logs: 0,
             topics: BTreeMap::new(),
         }
@@ -392,7 +395,10 @@ impl Driver {
             && let Some(opening) = self.opening.remove(&store)
         {
             let result = match self.engine.store(&store) {
-                Some(open) if open.is_open() => Ok(()),
+                Some(open) if open.is_open() => {
+                    self.state.sweeping.insert(store, opening);
+                    return;
+                }
                 Some(fenced) => {
                     let kind = match fenced.is_as_asked() {
                         true => NodeErrorKind::Corrupt,
@@ -468,7 +474,16 @@ impl Driver {
 
     fn end_turn(&mut self) {
         self.engine.last_request_mut().clear();
-        let was_opening = std::mem::replace(&mut self.state.was_opening, !self.opening.is_empty());
+        let is_opening = !self.opening.is_empty() || !self.state.sweeping.is_empty();
+        // A store that cannot write must not delay the start. It refuses reads until it can.
+        let is_over = |name: &StoreName, _: &mut _| {
+            let store = self.engine.store(name);
+            !store.is_some_and(|store| store.is_open() && store.has_overdue())
+        };
+        for (_, opening) in self.state.sweeping.extract_if(.., is_over) {
+            let _ = opening.send(Ok(()));
+        }
+        let was_opening = std::mem::replace(&mut self.state.was_opening, is_opening);
         if let Some(warning) = self.watchdog.ends_turn(was_opening) {
             self.state.log.warn(&warning);
         }

@@ -186,6 +186,7 @@ impl Driver {
             revision: store.revision(),
             bindings,
             answers_reads: false,
+            overdue: None,
             collects_attributions: false,
         };
         let (published, reader) = watch::channel(first);

@@ -234,7 +234,10 @@ impl Driver {
             // The old tree is freed after the lock is released.
             std::mem::swap(&mut published.tree, &mut tree);
             published.revision = revision;
-            published.answers_reads = store.role().is_none() && !store.is_mirror();
+            // The readers of a strong store wait for their leader instead.
+            published.overdue = store.overdue_refusal().filter(|_| store.role().is_none());
+            published.answers_reads =
+                store.role().is_none() && !store.is_mirror() && !store.has_overdue();
         });
         if collects && !collected {
             self.opener.readers.notify();

@@ -77,6 +77,11 @@ impl Serving {
             MemberOutput::Store(StrongOutput::Confirm { number }) => {
                 self.confirm.send_replace(number);
             }
+            MemberOutput::Store(StrongOutput::Swept { lead }) => {
+                if let Some(own) = lock(&self.shared.lead).as_mut() {
+                    own.is_swept |= own.id == lead;
+                }
+            }
             MemberOutput::Store(StrongOutput::Drain(is_wanted)) => {
                 self.shared.is_draining.store(is_wanted, Ordering::Relaxed);
             }
@@ -308,7 +313,7 @@ async fn execute(
             raft.handle_transfer_leader(request).await.ok()?.ok()?;
             Answer::Done
         }
-        Call::ReadIndex => Answer::Index(read_index(raft).await?),
+        Call::ReadIndex => Answer::Index(read_index(shared, raft).await?),
         Call::Application(_) | Call::Part { .. } => return None,
     })
 }

@@ -15,7 +15,7 @@ use crate::error::RaftError;
 use crate::machine::Raft;
 use crate::mutex::lock;
 use crate::protocol::raft_config::{MemberId, Ticket, random};
-use crate::state::Shared;
+use crate::state::{Lead, Shared};
 
 /// The interval for polling Raft's state.
 const LOOK_TIME: Duration = Duration::from_millis(25);
@@ -83,6 +83,11 @@ impl Leading {
     /// Proposes the store's commit groups until a proposal fails, or leadership ends.
     async fn lead(&mut self, term: u64) -> Result<(), RaftError> {
         let lead = random()?;
+        *lock(&self.shared.lead) = Some(Lead {
+            id: lead,
+            term,
+            is_swept: false,
+        });
         self.shared.to_store(StrongInput::Leads { lead }).await?;
         self.shared.leader.send_replace(Some(self.shared.id));
         loop {

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::machine::Raft;
+use crate::mutex::lock;
 use crate::protocol::message::{Answer, Call};
 use crate::protocol::raft_config::MemberId;
 use crate::state::Shared;
@@ -53,7 +54,7 @@ pub(crate) async fn confirm(shared: &Shared, raft: &Raft) {
 
 async fn attempt(shared: &Shared, raft: &Raft, leader: MemberId) -> Option<()> {
     let index = match leader == shared.id {
-        true => read_index(raft).await?,
+        true => read_index(shared, raft).await?,
         false => match shared.call_raft(leader, Call::ReadIndex).await {
             Ok(Answer::Index(index)) => index,
             _ => return None,
@@ -65,8 +66,15 @@ async fn attempt(shared: &Shared, raft: &Raft, leader: MemberId) -> Option<()> {
 }
 
 /// Returns an index that covers all committed entries, after a quorum has confirmed leadership. `None`: this member
-/// does not lead.
-pub(crate) async fn read_index(raft: &Raft) -> Option<u64> {
+/// does not lead, or its store may still have bag nodes that expired before its term.
+pub(crate) async fn read_index(shared: &Shared, raft: &Raft) -> Option<u64> {
+    // Read first, so that the index covers the removals.
+    let swept = lock(&shared.lead).filter(|lead| lead.is_swept);
     let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
-    Some(linearizer.read_log_id().index())
+    let read = linearizer.read_log_id();
+    let is_swept = swept.is_some_and(|lead| lead.term == read.committed_leader_id().term);
+    // The store does not lead before the group is founded. A reader then learns from its own store what is missing.
+    let applied = shared.applied.borrow();
+    let is_unfounded = !applied.has_incarnation && applied.index >= Some(read.index());
+    (is_swept || is_unfounded).then_some(read.index())
 }

@@ -9,10 +9,10 @@ pub struct Deadline {
     /// The expiry time, according to the wall clock of the process that validated the write.
     pub wall_ms: u64,
     pub ttl: Ttl,
-    /// Whether the deadline is known to have replaced no other one, so that nobody renews it. Records do not store this: it
-    /// follows from their order. An image stores it in the order of its parts.
+    /// Whether this process has read the deadline while its clock was before the time of the write. One of the two clocks
+    /// was wrong, so the remaining time is a guess.
     #[serde(skip)]
-    pub is_first: bool,
+    pub is_guessed: bool,
 }
 
 impl Deadline {
@@ -41,7 +41,7 @@ pub(crate) const fn correction_header(wall_ms: u64) -> [DeadlineChange; 2] {
             Some(Deadline {
                 wall_ms,
                 ttl,
-                is_first: false,
+                is_guessed: false,
             }),
         ),
         (NodeId::ROOT, None),

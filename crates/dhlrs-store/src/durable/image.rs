@@ -96,7 +96,7 @@ pub(crate) enum Part {
     /// The options of a mirror, and the source state that the mirror has copied.
     Mirror(MirrorOptions, Option<Mirrored>),
     Keyed(KeyedWrite),
-    /// The store has had a deadline. The [first](Deadline::is_first) deadlines follow a second such part.
+    /// The store has had a deadline. An image may have this part twice.
     HadDeadlines,
     Deadline(NodeId, Deadline),
     /// This session was open at a power cut.
@@ -143,13 +143,6 @@ impl Image {
             .iter()
             .flatten()
             .filter(|(id, _)| self.tree.node_by_id(*id).is_some());
-        let has_first = deadlines.clone().any(|(_, deadline)| deadline.is_first);
-        let deadline_parts = |are_first| {
-            let chosen = deadlines
-                .clone()
-                .filter(move |(_, deadline)| deadline.is_first == are_first);
-            chosen.map(|(id, deadline)| Part::Deadline(*id, *deadline))
-        };
         let nodes = self.tree.image().flat_map(row_parts);
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
@@ -165,9 +158,7 @@ impl Image {
             .chain(of_kind.into_iter().flatten())
             .chain(materialised)
             .chain(self.deadlines.as_ref().map(|_| Part::HadDeadlines))
-            .chain(deadline_parts(false))
-            .chain(has_first.then_some(Part::HadDeadlines))
-            .chain(deadline_parts(true))
+            .chain(deadlines.map(|(id, deadline)| Part::Deadline(*id, *deadline)))
             .chain(nodes)
             .map(Ok)
             .chain(replica);

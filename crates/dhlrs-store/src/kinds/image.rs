@@ -29,8 +29,6 @@ pub(crate) struct ImageReader {
     sessions: Sessions,
     keys: Keys,
     deadlines: Deadlines,
-    /// Whether the following deadlines are first ones.
-    reads_first_deadlines: bool,
     forwards: BTreeMap<ForwardId, ForwardCursor>,
     topics: BTreeMap<ForwardId, TopicCursor>,
     materialised: BTreeSet<NodeId>,
@@ -74,14 +72,8 @@ impl ImageReader {
                     self.head = Some((revision, incarnation));
                     self.nodes = Some(Restore::new(counters, Bag::SEED));
                 }
-                Part::HadDeadlines => {
-                    self.reads_first_deadlines =
-                        std::mem::replace(&mut self.deadlines.was_used, true)
-                }
-                Part::Deadline(id, mut deadline) => {
-                    deadline.is_first = self.reads_first_deadlines;
-                    self.deadlines.set(id, Some(deadline), 0);
-                }
+                Part::HadDeadlines => self.deadlines.was_used = true,
+                Part::Deadline(id, deadline) => self.deadlines.set(id, Some(deadline), 0),
                 Part::Keyed(write) => self.keys.restore(write.into(), 0),
                 Part::KeyedInSeries(key) => self.keys.restore(key, 0),
                 Part::Session(session) => self.sessions.restore(session),

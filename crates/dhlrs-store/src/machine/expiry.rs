@@ -9,8 +9,10 @@ use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Refusal, RefusalKind, Reply};
 use crate::durable::record::Record;
 use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
+use crate::port::strong::{Role, StrongOutput};
 use crate::port::{Output, Outputs};
 use crate::state::checks::CheckedWriter;
+use crate::state::deadlines::Sweep;
 use crate::state::head::Head;
 use crate::write::commit::log_judged;
 use crate::write::expiry::missing;
@@ -23,8 +25,32 @@ const TICK_DATES_MAX: usize = 2_048;
 const CLOCK_CHECK_MS_MAX: u64 = 1_000;
 
 impl Store {
+    /// Whether the published tree has bag nodes that expired before the start, or before this member became the leader.
+    /// Readers must not get that tree.
+    #[must_use]
+    pub fn has_overdue(&self) -> bool {
+        self.state.head.deadlines.sweep != Sweep::Done
+    }
+
+    /// Returns the refusal of a read while the store [has overdue bag nodes](Self::has_overdue).
+    #[must_use]
+    pub fn overdue_refusal(&self) -> Option<Refusal> {
+        self.has_overdue().then(|| {
+            let state = if self.is_open() {
+                "try again soon".to_owned()
+            } else {
+                self.state.why_unavailable()
+            };
+            let message = format!(
+                "{} must first remove the entries that expired before its start: {state}",
+                self.state.address
+            );
+            Refusal::new(RefusalKind::Unavailable, message)
+        })
+    }
+
     /// Starts expiry processing on a new leader. The stored expiry times may come from a clock that is behind.
-    pub(super) fn take_over_expiry(&mut self, now: Time) {
+    pub(super) fn take_over_expiry(&mut self, now: Time, out: &mut Outputs) {
         self.state.head.deadlines.begin_grace(now);
         self.state.head.deadlines.begin_date_check();
         if let Some(strong) = self.kind.strong_mut() {
@@ -32,6 +58,51 @@ impl Store {
                 .timed_nodes
                 .restart_sessions(now, &self.state.published.tree);
         }
+        self.state.head.deadlines.sweep = Sweep::Removing(now);
+        // Ticks remove the rest, because a long step would delay the heartbeats.
+        if self.head_has_due(now) {
+            self.remove_expired(now, out);
+        }
+    }
+
+    /// Starts expiry processing on a head that was read from the log. After a disk error, readers keep the tree that they
+    /// have already seen, so `hides_overdue` is false.
+    pub(super) fn resume_expiry(&mut self, now: Time, hides_overdue: bool, out: &mut Outputs) {
+        if hides_overdue && self.head_has_due(now) {
+            self.state.head.deadlines.sweep = Sweep::Removing(now);
+        }
+        while self.head_has_due(now) && self.next_expiry_ms().is_some() {
+            self.remove_expired(now, out);
+        }
+    }
+
+    /// Ends each stage of the [`Sweep`] that is complete.
+    pub(super) fn advance_sweep(&mut self, out: &mut Outputs) {
+        let mut sweep = self.state.head.deadlines.sweep;
+        if sweep == Sweep::Done || !self.is_open() {
+            return;
+        }
+        if matches!(sweep, Sweep::Removing(since) if !self.head_has_due(since)) {
+            sweep = Sweep::Committing(self.state.head.revision);
+        }
+        if matches!(sweep, Sweep::Committing(last) if last <= self.state.published.revision) {
+            sweep = Sweep::Done;
+            if let Some(Role::Leads(lead)) = self.role() {
+                out.push(StrongOutput::Swept { lead: *lead });
+            } else {
+                let (tree, revision) = (self.published().clone(), self.revision());
+                out.push(Output::Published { tree, revision });
+            }
+        }
+        self.state.head.deadlines.sweep = sweep;
+    }
+
+    fn head_has_due(&self, time: Time) -> bool {
+        let deadlines = &self.state.head.deadlines;
+        // If the clock has been set back, no tick would remove the keys in between.
+        let wall_ms = time.wall_ms.min(deadlines.now.wall_ms);
+        let strong = self.kind.strong();
+        deadlines.has_due(time) || strong.is_some_and(|own| own.timed_nodes.has_due_key(wall_ms))
     }
 
     /// Returns the monotonic time in ms at which expiry processing is next due. `None`: nothing can expire, or this
@@ -44,14 +115,6 @@ impl Store {
         let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
         let judges = self.role().is_none() || self.lead().is_some();
         (judges && self.is_open() && !self.state.tickets.is_full()).then_some(due_ms)
-    }
-
-    /// Removes the bag nodes that expired before the start, as far as the first commit group has room.
-    pub(super) fn remove_overdue(&mut self, now: Time, out: &mut Outputs) {
-        let deadlines = self.state.head.deadlines.ids().len();
-        for _ in 0..deadlines.div_ceil(TICK_REMOVALS_MAX) {
-            self.remove_expired(now, out);
-        }
     }
 
     pub(super) fn remove_expired(&mut self, now: Time, out: &mut Outputs) {

@@ -159,7 +159,9 @@ impl Store {
         } = std::mem::take(&mut *self.recovery);
         let read = restored(&mut reader, &mut self.state, &mut self.serving)?;
         let Restored { head, kind } = std::mem::take(read);
+        let hides_overdue = !self.state.was_open || self.has_overdue();
         self.state.head = head;
+        self.state.head.deadlines.note_time(now);
         self.state.head.deadlines.begin_grace(now);
         self.kind.take_up(kind);
         self.kind.check(&self.state, &self.setup)?;
@@ -172,9 +174,6 @@ impl Store {
         let is_new = self.state.head.incarnation.is_none();
         if is_new {
             self.opened_for_the_first_time();
-        }
-        if self.state.config.restored || self.state.follows_power_cut {
-            self.state.head.deadlines.doubt_renewals();
         }
         if self.state.config.restored {
             self.begin_after_backup(now, is_new, out);
@@ -213,7 +212,7 @@ impl Store {
         self.forwarding().begin_forwards(now, first_time, out);
         self.warn_of_derived(None, out);
         self.show(Vec::new(), out);
-        self.remove_overdue(now, out);
+        self.resume_expiry(now, hides_overdue, out);
         Ok(())
     }
 

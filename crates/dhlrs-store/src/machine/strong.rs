@@ -26,7 +26,7 @@ use crate::request::{Caller, RequestId};
 use crate::serving::derived_values::derive_again;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::Phase;
-use crate::state::deadlines::Counting;
+use crate::state::deadlines::{Counting, Sweep};
 use crate::state::head::Head;
 use crate::write::apply::is_of_overlays;
 use crate::write::commit::Committer;
@@ -132,7 +132,7 @@ impl Store {
     }
 
     /// Returns a request if it can be handled now. A strong store holds reads and new watches back, and refuses unsupported
-    /// requests.
+    /// requests. Another store refuses reads while it has overdue bag nodes.
     pub(super) fn unless_held(
         &mut self,
         now: Time,
@@ -142,6 +142,13 @@ impl Store {
         out: &mut Outputs,
     ) -> Option<Request> {
         let Some(strong) = self.kind.strong_mut() else {
+            if (reads_present(&request) || matches!(request, Request::Changes { .. }))
+                && let Some(refusal) = self.overdue_refusal()
+            {
+                let result = Err(refusal);
+                out.push(Output::Answer { id, result });
+                return None;
+            }
             return Some(request);
         };
         match &request {
@@ -155,14 +162,7 @@ impl Store {
                 return None;
             }
             _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
-            Request::Read(read) if read.tree == ReadTree::Present => {}
-            Request::Watch(_)
-            | Request::Search(_)
-            | Request::WatchSearch(_)
-            | Request::SearchAgain(_)
-            | Request::ChangeLog(_)
-            | Request::TimeToLive { .. }
-            | Request::ExpiringPaths { .. } => {}
+            _ if reads_present(&request) => {}
             _ => return Some(request),
         }
         let held = Held::Request {
@@ -214,13 +214,13 @@ impl Store {
 
     fn begin_lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
         self.follow(now, Role::Leads(lead), out);
-        self.take_over_expiry(now);
         if self.state.head.incarnation.is_none() {
             let incarnation = self.state.new_incarnation();
             self.state.log_and_replay(Record::Incarnation(incarnation));
         }
         self.forwarding().take_over(out);
         self.update_outlets(out);
+        self.take_over_expiry(now, out);
     }
 
     /// Creates the cursors of new forwards, and removes those that no member needs. During a rolling
@@ -250,6 +250,7 @@ impl Store {
         }
         strong.committed_cursors = state.head.cursors();
         state.head.deadlines.take_back();
+        state.head.deadlines.sweep = Sweep::Done;
         if !state.tickets.has_records() {
             return;
         }
@@ -438,6 +439,21 @@ impl Store {
             deadlines: self.state.head.deadlines.released_image(),
             ..head.image(cursors.forwards, cursors.topics, KindImage::Owned)
         }
+    }
+}
+
+/// Whether the answer to a request must reflect the newest committed state.
+fn reads_present(request: &Request) -> bool {
+    match request {
+        Request::Read(read) => read.tree == ReadTree::Present,
+        Request::Watch(_)
+        | Request::Search(_)
+        | Request::WatchSearch(_)
+        | Request::SearchAgain(_)
+        | Request::ChangeLog(_)
+        | Request::TimeToLive { .. }
+        | Request::ExpiringPaths { .. } => true,
+        _ => false,
     }
 }
 

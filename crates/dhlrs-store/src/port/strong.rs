@@ -92,6 +92,12 @@ pub enum StrongOutput {
         /// The sequence number of the confirmation request.
         number: u64,
     },
+    /// The leader has committed the removal of all bag nodes that expired before its term. Until then, the group must confirm
+    /// no read.
+    Swept {
+        /// The leadership term.
+        lead: u64,
+    },
     /// The tree of a committed commit group or an installed image is published.
     Applied {
         /// Whether the committed state has an incarnation.

@@ -14,8 +14,8 @@ use dhlrs_clock::Time;
 use crate::durable::deadline::{Deadline, DeadlineChange, correction_header, split_header};
 use crate::state::schedule::Schedule;
 
-/// Grace period in ms after a start or a change of leader. No pre-existing deadline expires during it, so that holders
-/// can renew. The exception is a deadline that nobody holds or renews, and that passed before the start.
+/// Grace period in ms after a start or a change of leader. No lock or held entry from before expires during it, so that its
+/// holder can renew it.
 const GRACE_MS: u64 = 10_000;
 /// Minimum shift in ms between the wall clock and the monotonic clock that is treated as a jump.
 pub(crate) const JUMP_MS_MIN: u64 = 2_000;
@@ -38,8 +38,20 @@ pub(crate) enum Counting {
     TimeToLive,
 }
 
+/// The removal of the *overdue* bag nodes: those that expired before a start or a change of leader.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Sweep {
+    #[default]
+    Done,
+    /// Head has bag nodes that had expired at this time, so neither reads nor writes are served.
+    Removing(Time),
+    /// The published tree has overdue bag nodes until it reaches this revision, so reads are not served.
+    Committing(u64),
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
+    pub(crate) sweep: Sweep,
     pub(crate) counting: Counting,
     schedule: Schedule<Deadline>,
     /// The time of the input that is being handled.
@@ -54,8 +66,6 @@ pub(crate) struct Deadlines {
     pub(crate) was_used: bool,
     /// The time at which this process began to validate writes.
     judges_since: Time,
-    /// The monotonic time in ms at which the last stored deadline was read. `None`: all deadlines get the grace period.
-    loaded_at_ms: Option<u64>,
     /// The entries that pending commit groups have replaced, oldest first. Each is paired with the sequence number of
     /// its commit group.
     replaced: VecDeque<(u64, NodeId, Option<Entry>)>,
@@ -86,27 +96,25 @@ impl Deadlines {
             self.clock_offset_ms = offset_ms;
             self.unreported_jump_ms = Some(jump_ms);
             self.begin_date_check();
+            self.recount_guesses();
+        }
+    }
+
+    /// A machine without a clock battery starts in the past, and learns the time later.
+    fn recount_guesses(&mut self) {
+        let guesses = self.schedule.entries_from(Unbounded);
+        let guesses = guesses.filter(|(_, (_, deadline))| deadline.is_guessed);
+        for (id, (guessed_ms, deadline)) in Vec::from_iter(guesses) {
+            let (due_ms, deadline) = self.entry_by_date(deadline);
+            self.schedule
+                .set(id, Some((due_ms.min(guessed_ms), deadline)));
         }
     }
 
     /// Applies a record from commit group `ticket`. `ticket` is 0 if the record is already durable.
     pub(crate) fn apply(&mut self, tree: &Tree, record: Vec<DeadlineChange>, ticket: u64) {
         let (corrected_at_ms, changes) = split_header(&record);
-        // A rewrite clears the deadline and sets it again, so look at the old deadlines first.
-        let changes = changes.iter().map(|&(id, deadline)| {
-            let is_first = match self.get(id) {
-                Some((_, known)) => known.is_first && corrected_at_ms.is_some(),
-                None => corrected_at_ms.is_none(),
-            };
-            (
-                id,
-                deadline.map(|deadline| Deadline {
-                    is_first,
-                    ..deadline
-                }),
-            )
-        });
-        for (id, deadline) in Vec::from_iter(changes) {
+        for &(id, deadline) in changes {
             match corrected_at_ms.zip(deadline) {
                 Some((wall_ms, deadline)) if self.counting == Counting::TimeToLive => {
                     let due_ms = self.now.plus_ms(deadline.left_ms(wall_ms)).monotonic_ms;
@@ -122,9 +130,6 @@ impl Deadlines {
     }
 
     pub(crate) fn set(&mut self, id: NodeId, deadline: Option<Deadline>, ticket: u64) {
-        if self.counting != Counting::TimeToLive {
-            self.loaded_at_ms = Some(self.now.monotonic_ms);
-        }
         self.put(id, deadline.map(|deadline| self.entry_of(deadline)), ticket);
     }
 
@@ -141,11 +146,19 @@ impl Deadlines {
     }
 
     fn entry_of(&self, deadline: Deadline) -> Entry {
-        let left_ms = match self.counting {
-            Counting::TimeToLive => deadline.ttl.ms,
-            Counting::DateUnlessHeld if deadline.ttl.is_held => deadline.ttl.ms,
-            Counting::Date | Counting::DateUnlessHeld => deadline.left_ms(self.now.wall_ms),
-        };
+        match self.counting {
+            Counting::Date => self.entry_by_date(deadline),
+            Counting::DateUnlessHeld if !deadline.ttl.is_held => self.entry_by_date(deadline),
+            _ => (self.now.plus_ms(deadline.ttl.ms).monotonic_ms, deadline),
+        }
+    }
+
+    fn entry_by_date(&self, mut deadline: Deadline) -> Entry {
+        let written_ms = deadline.wall_ms.saturating_sub(deadline.ttl.ms);
+        // A holder relies on the full TTL, whatever the clock does.
+        deadline.is_guessed =
+            !deadline.ttl.is_held && written_ms.saturating_sub(self.now.wall_ms) >= JUMP_MS_MIN;
+        let left_ms = deadline.left_ms(self.now.wall_ms);
         (self.now.plus_ms(left_ms).monotonic_ms, deadline)
     }
 
@@ -161,11 +174,6 @@ impl Deadlines {
         self.judges_since = now;
         self.counting = Counting::TimeToLive;
         self.unreported_jump_ms = None;
-    }
-
-    /// Gives all deadlines the grace period, because the lost end of the log may have renewed them.
-    pub(crate) const fn doubt_renewals(&mut self) {
-        self.loaded_at_ms = None;
     }
 
     pub(crate) const fn begin_date_check(&mut self) {
@@ -184,7 +192,8 @@ impl Deadlines {
         let corrections = checked.into_iter().filter_map(|(id, (due_ms, deadline))| {
             let left_ms = due_ms.checked_sub(self.now.monotonic_ms)?;
             let wall_ms = self.now.plus_ms(left_ms).wall_ms;
-            let is_wrong = wall_ms.abs_diff(deadline.wall_ms) > DATE_ERROR_MS_MAX;
+            let is_wrong =
+                wall_ms.abs_diff(deadline.wall_ms) > DATE_ERROR_MS_MAX && !deadline.is_guessed;
             (is_wrong && (wall_ms > deadline.wall_ms || !only_to_later)).then_some((
                 id,
                 Some(Deadline {
@@ -205,11 +214,9 @@ impl Deadlines {
         let mut due: Vec<NodeId> = self.schedule.due(now_ms).take(count).collect();
         due.retain(|id| match self.get(*id) {
             Some((due_ms, deadline))
-                if now_ms < since_ms + GRACE_MS
-                    && due_ms <= since_ms.saturating_add(deadline.ttl.ms)
-                    && (deadline.ttl.is_held
-                        || !deadline.is_first
-                        || Some(due_ms) > self.loaded_at_ms) =>
+                if deadline.ttl.is_held
+                    && now_ms < since_ms + GRACE_MS
+                    && due_ms <= since_ms.saturating_add(deadline.ttl.ms) =>
             {
                 self.schedule
                     .set(*id, Some((since_ms + GRACE_MS, deadline)));
@@ -221,6 +228,11 @@ impl Deadlines {
             }
         });
         due
+    }
+
+    /// Whether [`take_due`](Self::take_due) has yet to take an entry that was due at this time.
+    pub(crate) fn has_due(&self, time: Time) -> bool {
+        self.schedule.due(time.monotonic_ms).next().is_some()
     }
 
     /// Returns the monotonic time in ms of the next removal or check of stored expiry times. `None`: there is no

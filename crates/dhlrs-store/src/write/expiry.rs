@@ -92,7 +92,7 @@ impl<'a> Expiring<'a> {
             let deadline = ttl.map(|ttl| Deadline {
                 wall_ms: self.present.now.plus_ms(ttl.ms).wall_ms,
                 ttl,
-                is_first: false,
+                is_guessed: false,
             });
             self.record.push((node.id(), deadline));
         }

@@ -4,7 +4,7 @@ mod members;
 
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_store::{Input, Output, RequestId, Store, StrongInput, StrongOutput, Turn};
-use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply, Request, Ttl};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply, Request, Ttl, View};
 
 use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
 
@@ -12,6 +12,13 @@ fn ttl(at: &str, ms: u64) -> Extra {
     Extra::Expire {
         path: path(at),
         ttl: Some(Ttl { ms, is_held: false }),
+    }
+}
+
+fn held(at: &str, ms: u64) -> Extra {
+    Extra::Expire {
+        path: path(at),
+        ttl: Some(Ttl { ms, is_held: true }),
     }
 }
 
@@ -78,25 +85,92 @@ fn a_start_after_a_jump_of_the_clock_keeps_the_remaining_time() {
 }
 
 #[test]
-fn a_start_gives_only_renewed_entries_ten_seconds_and_keeps_later_deadlines() {
-    for has_checkpoint in [false, true] {
-        let mut bench = with(&[("a", 1_000), ("b", 1_000), ("c", 90_000), ("once", 1_000)]);
+fn a_start_gives_only_held_entries_ten_seconds_and_keeps_later_deadlines() {
+    for (has_checkpoint, is_restored) in [(false, false), (true, false), (false, true)] {
+        let mut bench = with(&[("a", 1_000), ("b", 1_000), ("c", 90_000), ("d", 65_000)]);
         write(&mut bench, Vec::new(), ttl("a", 1_000)).unwrap();
         write(&mut bench, vec![set("b", 2)], ttl("b", 1_000)).unwrap();
+        write(&mut bench, vec![set("h", 1)], held("h", 1_000)).unwrap();
         if has_checkpoint {
             bench.request_of(local(), Request::Checkpoint);
         }
         assert_eq!(bench.image.is_some(), has_checkpoint);
         bench.now.wall_ms += 60_000;
-        bench.restart();
-        assert_eq!(bench.store.published().get("once"), None);
-        assert_eq!(after(&mut bench, 9_999), "abc");
-        write(&mut bench, Vec::new(), ttl("b", 500)).unwrap();
+        let mut config = config(true);
+        config.restored = is_restored;
+        bench.restart_as(config, resolvers());
+        assert_eq!([bench.shown("a"), bench.shown("b")], [None, None]);
         assert_eq!(
-            [1, 499, 19_500, 1].map(|ms| after(&mut bench, ms)),
-            ["bc", "c", "c", ""]
+            [4_999, 1, 4_999, 1, 19_999, 1].map(|ms| after(&mut bench, ms)),
+            ["cdh", "ch", "ch", "c", "c", ""]
         );
     }
+}
+
+#[test]
+fn no_request_after_a_start_sees_one_of_many_expired_entries() {
+    let mut bench = with(&[]);
+    for batch in 0..400 {
+        let paths = Vec::from_iter((0..250).map(|n| format!("codes.c{batch}x{n}")));
+        let edits = paths.iter().map(|at| set(at, "x".repeat(400))).collect();
+        let ttls = paths.iter().map(|at| ttl(at, 1_000)).collect();
+        let id = bench.write_with(local(), intent([0; 16], 0, edits), ttls);
+        bench.answer(id).unwrap().unwrap();
+    }
+    (bench.now.wall_ms, bench.at_once) = (bench.now.wall_ms + 1_000, false);
+    bench.restart();
+    let mut renewals = Vec::new();
+    let codes = loop {
+        let renewal = vec![ttl("codes.c399x249", 1_000)];
+        renewals.push(bench.write_with(local(), intent([0; 16], 0, Vec::new()), renewal));
+        match bench.read("codes", 1, View::Stored) {
+            Ok(_) => break bench.store.published().node(&path("codes")).unwrap().len(),
+            Err(refusal) => assert_eq!(refusal.kind(), RefusalKind::Unavailable),
+        }
+        if bench.out.is_some() {
+            bench.sync();
+        }
+        bench.pass_ms(0);
+    };
+    assert_eq!(codes, 0);
+    assert!(renewals.len() > 2, "the removals fit one commit group");
+    assert!(
+        renewals
+            .into_iter()
+            .all(|id| !matches!(bench.answer(id), Some(Ok(_))))
+    );
+}
+
+#[test]
+fn a_start_on_a_full_disk_shows_no_expired_entry() {
+    let mut bench = with(&[("code", 1_000), ("later", 9_000)]);
+    (bench.now.wall_ms, bench.at_once) = (bench.now.wall_ms + 1_000, false);
+    bench.restart();
+    for _ in 0..2 {
+        bench.out = None;
+        let message = "the disk is full".to_owned();
+        bench.handle(Input::PersistFailed { message });
+        let refusal = bench.read("code", 0, View::Stored).unwrap_err();
+        assert!(refusal.message().contains("the disk is full"), "{refusal}");
+        bench.recover();
+    }
+    bench.sync();
+    bench.read("later", 0, View::Stored).unwrap();
+    assert_eq!(after(&mut bench, 0), "later");
+}
+
+#[test]
+fn a_start_in_the_past_counts_again_when_the_clock_is_set() {
+    let mut bench = with(&[("a", 60_000), ("b", 600_000)]);
+    let written_ms = std::mem::replace(&mut bench.now.wall_ms, 0);
+    bench.restart();
+    bench.now.wall_ms += 5_000;
+    assert_eq!(after(&mut bench, 0), "ab");
+    bench.now.wall_ms = written_ms + 100_000;
+    assert_eq!(
+        [0, 499_999, 1].map(|ms| after(&mut bench, ms)),
+        ["b", "b", ""]
+    );
 }
 
 #[test]

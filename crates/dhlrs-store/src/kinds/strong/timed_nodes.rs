@@ -72,6 +72,11 @@ impl TimedNodes {
         key_ms.into_iter().chain(self.sessions.first_ms()).min()
     }
 
+    /// Whether [`take_due`](Self::take_due) has yet to take a key that was due at this wall-clock time.
+    pub(crate) fn has_due_key(&self, wall_ms: u64) -> bool {
+        self.keys.due(wall_ms).next().is_some()
+    }
+
     /// Returns the remaining TTL in ms according to a bag node's attributes. `None`: they specify no expiry.
     pub(crate) fn left_ms(&self, now: Time, node: BagNode<'_>) -> Option<u64> {
         match self.sessions.get(node.id()) {

@@ -251,3 +251,36 @@ fn a_session_gets_its_timeout_from_each_renewal_and_each_new_leader() {
             .is_some()
     );
 }
+
+#[test]
+fn a_new_leader_allows_reads_once_it_has_committed_the_removal_of_expired_entries() {
+    let mut pair = Pair::new(DATE_MS);
+    for n in 0..600 {
+        pair.set(&format!("codes.c{n}"), 5_000);
+        pair.set(&format!("codes.c{n}"), 5_000);
+    }
+    pair.propose(key_until(DATE_MS + 5_000), Vec::new());
+    pair.commit();
+    pair.restart_follower(DATE_MS + 5_000);
+    pair.swap();
+    loop {
+        let outputs = pair.leader.take_held();
+        let is_swept = |output: &_| matches!(output, Output::Strong(StrongOutput::Swept { .. }));
+        if outputs.iter().any(is_swept) {
+            break;
+        }
+        assert!(!outputs.is_empty(), "the leader does nothing");
+        for output in outputs {
+            if let Output::Strong(StrongOutput::Propose { records, .. }) = output {
+                apply(&mut pair.leader, &records);
+            }
+        }
+        pair.leader.pass_ms(0);
+    }
+    let tree = pair.leader.store.published();
+    assert!(
+        ["codes", "maps.m"]
+            .iter()
+            .all(|at| tree.node(&path(at)).unwrap().is_empty())
+    );
+}

@@ -58,6 +58,7 @@ impl Asker {
                 Output::Strong(StrongOutput::Confirm { number }) => {
                     self.step(store, Input::Strong(StrongInput::Confirmed { number }))
                 }
+                Output::Strong(StrongOutput::Swept { .. }) => {}
                 Output::Strong(output) => self.strong.push(output),
                 other => assert!(!matches!(other, Output::Persist { .. })),
             }
