@@ -1,5 +1,6 @@
 //! Output to stdout, or to a file that gets its final name only when it is complete.
 
+pub(crate) mod log;
 pub(crate) mod notes;
 pub(crate) mod progress;
 pub(crate) mod question;

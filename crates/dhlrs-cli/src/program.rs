@@ -18,7 +18,7 @@ use crate::client::GOODBYE_MS_MAX;
 use crate::command::{Cli, Command};
 use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::output::notes::{note, tell};
-use crate::output::{Output, terminal};
+use crate::output::{Output, log};
 use crate::program::dispatch::interrupted;
 
 /// Runs a command line, including the program name, and returns the exit code.
@@ -143,11 +143,9 @@ fn log_to_stderr(command: &Command) -> Result<(), Failure> {
         })?,
         _ => EnvFilter::new(level),
     };
-    // Initialisation fails only if a `tracing` subscriber is already installed. That subscriber then receives the log.
-    let _ = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(terminal::log)
-        .with_ansi(terminal::has_colours())
-        .try_init();
+    log::install(
+        filter,
+        matches!(command, Command::Serve(_) | Command::Meshlog(_)),
+    );
     Ok(())
 }

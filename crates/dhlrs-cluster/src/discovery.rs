@@ -13,7 +13,7 @@ use dhlrs_link::EndingKind;
 use dhlrs_node::{Linker, NodeError, NodeErrorKind};
 use dhlrs_wire::{Problem, ProblemKind};
 use futures_util::future::{BoxFuture, join_all};
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use crate::config::directory::host_name;
@@ -121,7 +121,12 @@ impl Discovery {
             }
             tokio::select! {
                 () = sleep(RETRY_TIME) => {}
-                Some(Ok(error)) = self.tasks.join_next() => return error,
+                Some(ended) = self.tasks.join_next() => match ended.map_err(JoinError::try_into_panic) {
+                    Ok(error) => return error,
+                    Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                    // The dialer of a forgotten address was aborted.
+                    Err(Err(_)) => {}
+                },
             }
         }
     }

@@ -47,6 +47,7 @@ use crate::clock::Clock;
 use crate::config::store_options::StoreOptions;
 use crate::error::Error;
 use crate::mailbox::command::{AdminCall, Command};
+use crate::supervisor::{self, Tasks};
 
 /// The maximum number of queued admin requests, and of edits that wait for other members.
 pub(crate) const ADMIN_CALLS_MAX: usize = 256;
@@ -64,18 +65,18 @@ pub(crate) struct Administration {
     deferred: Vec<(Instant, AdminCall)>,
     kept: KeptOptions,
     /// A task for each store that an admin has told to fetch all attachments.
-    fetchers: JoinSet<()>,
+    fetchers: Tasks,
 }
 
 impl Administration {
     pub(crate) fn new(stores: RunningStores, file: Option<AccessFile>, kept: KeptOptions) -> Self {
         Self {
+            fetchers: Tasks::new(&stores.node.shared.supervisor),
             stores,
             file,
             edits_at_members: JoinSet::new(),
             deferred: Vec::new(),
             kept,
-            fetchers: JoinSet::new(),
         }
     }
 
@@ -94,7 +95,7 @@ impl Administration {
                 },
                 change = next_change(self.file.as_mut(), &mut reloads) => self.reload(change).await,
                 Some(round) = comparison.answers() => self.compare(&mut comparison, round).await,
-                Some(ended) = self.edits_at_members.join_next() => if let Ok(Some((id, updated))) = ended {
+                Some(ended) = self.edits_at_members.join_next() => if let Some((id, updated)) = supervisor::joined(ended).flatten() {
                     self.answer_update(id, updated).await;
                 },
             }
@@ -450,8 +451,10 @@ impl Administration {
             Refusal::new(RefusalKind::Unavailable, message)
         })?;
         if asked.fetches_attachments && !before.fetches_attachments {
-            self.fetchers
-                .spawn(Fetcher::new(self.stores.node.clone(), name).run());
+            self.fetchers.task(
+                "a fetcher of attachments",
+                Fetcher::new(self.stores.node.clone(), name).run(),
+            );
         }
         Ok(is_new)
     }

@@ -32,6 +32,7 @@ use crate::disk::log_worker::{Failed, Worker};
 use crate::disk::open_log::OpenLog;
 use crate::disk::pool::Pool;
 use crate::disk::spool::OpenSpool;
+use crate::supervisor::Supervisor;
 
 /// The capacity of the job queue of a log. It cannot overflow: only one commit group and one checkpoint read are
 /// in flight at a time.
@@ -49,6 +50,8 @@ pub(crate) trait Disks: Send + Sync {
 
 /// A data directory that stays locked until its last log is closed.
 pub(crate) trait DataDirectory: Send + Sync {
+    /// The supervisor of the directory's threads, and so of its node.
+    fn supervisor(&self) -> &Supervisor;
     fn stores(&self) -> Result<Vec<String>, StorageError>;
     fn identity_path(&self) -> PathBuf;
     /// Returns an error with the name of the store's newest log file, if that file was deleted.
@@ -219,6 +222,10 @@ impl<V: Vfs> Drop for VfsDataDirectory<V> {
 }
 
 impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
+    fn supervisor(&self) -> &Supervisor {
+        &self.pool.supervisor
+    }
+
     fn stores(&self) -> Result<Vec<String>, StorageError> {
         self.dir.stores()
     }

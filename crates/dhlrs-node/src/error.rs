@@ -37,7 +37,7 @@ pub enum ErrorKind {
     Refused(RefusalKind),
     /// The string is not a valid path, pattern or label. No request was sent.
     BadPath,
-    /// The node was shut down or dropped.
+    /// The node was shut down or dropped, or [has failed](crate::Node::stopped).
     Closed,
     /// The operation is supported only for a store of this process.
     NotLocal,
@@ -100,7 +100,7 @@ impl Error {
     }
 
     pub(crate) fn closed() -> Self {
-        Self::new(ErrorKind::Closed, "the node was shut down")
+        Self::new(ErrorKind::Closed, "the node has stopped")
     }
 
     pub(crate) fn unexpected() -> Self {
@@ -303,7 +303,7 @@ pub enum NodeErrorKind {
     WrongPeer,
     /// The peer is not a dhlrs node, or runs an incompatible version.
     WrongProtocol,
-    /// The node was shut down or dropped.
+    /// The node was shut down or dropped, or [has failed](crate::Node::stopped).
     Closed,
     /// The access file cannot be used.
     Access,
@@ -398,7 +398,7 @@ impl NodeError {
     }
 
     pub(crate) fn closed() -> Self {
-        Self::new(NodeErrorKind::Closed, "the node was shut down")
+        Self::new(NodeErrorKind::Closed, "the node has stopped")
     }
 
     pub(crate) fn listening(error: TransportError) -> Self {

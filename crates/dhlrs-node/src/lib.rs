@@ -47,6 +47,7 @@ mod net;
 mod node;
 mod runtime;
 mod setup;
+mod supervisor;
 mod topics;
 
 pub use dhlrs_blob::{BlobHash, BlobId};
@@ -143,3 +144,5 @@ pub use runtime::function_tasks::{FunctionCall, FunctionError};
 pub use runtime::resolver_tasks::RESOLVER_CALLS_MAX;
 pub use setup::Setup;
 pub use setup::part::{SetupKind, SetupPart};
+#[doc(hidden)]
+pub use supervisor::Supervisor;

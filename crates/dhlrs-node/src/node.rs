@@ -5,6 +5,7 @@ pub(crate) mod builder;
 mod checks;
 pub(crate) mod joining;
 mod start;
+mod store_plan;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::{RefusalKind, Status, TopicStatus};
 use tokio::sync::oneshot;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 
 use crate::api::node_handle::NodeHandle;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
@@ -24,6 +25,7 @@ use crate::mailbox::shared::Shared;
 use crate::mailbox::strong_port::StrongPort;
 use crate::net::linker::Linker;
 use crate::node::builder::NodeBuilder;
+use crate::supervisor::{Supervisor, Tasks};
 
 /// One running process: an identity, a name, transports and stores.
 ///
@@ -31,12 +33,14 @@ use crate::node::builder::NodeBuilder;
 /// logs finish their current work, and then release the lock of the data directory. [`shutdown`](Self::shutdown)
 /// notifies the neighbours, and waits for the tasks and threads. Remaining handles fail with
 /// [`Closed`](crate::ErrorKind::Closed).
+///
+/// A node never runs in part: see [`stopped`](Self::stopped).
 #[derive(Debug)]
 pub struct Node {
     pub(crate) shared: Arc<Shared>,
     running: Running,
     // Listeners and dialers; they end with the node.
-    outside: JoinSet<()>,
+    outside: Tasks,
     linker: Linker,
     /// The ports of the strong stores, until they are taken.
     ports: Vec<StrongPort>,
@@ -46,16 +50,18 @@ pub struct Node {
 #[derive(Debug)]
 pub(crate) struct Running {
     task: JoinHandle<()>,
+    supervisor: Supervisor,
 }
 
 impl Running {
-    pub(crate) fn new(task: JoinHandle<()>) -> Self {
-        Self { task }
+    pub(crate) fn new(task: JoinHandle<()>, supervisor: Supervisor) -> Self {
+        Self { task, supervisor }
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
+        self.supervisor.note_dropped();
         self.task.abort();
     }
 }
@@ -98,7 +104,7 @@ impl Node {
     pub(crate) fn new(
         shared: Arc<Shared>,
         running: Running,
-        outside: JoinSet<()>,
+        outside: Tasks,
         linker: Linker,
         ports: Vec<StrongPort>,
     ) -> Self {
@@ -171,7 +177,7 @@ impl Node {
                     }
                 }
                 if neighbours.changed().await.is_err() {
-                    return Err(NodeError::closed());
+                    return Err(self.stopped().await);
                 }
             }
         };
@@ -257,6 +263,16 @@ impl Node {
     /// As [`status_of`](Self::status_of).
     pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
         NodeHandle::from(self).topics_of(node).await
+    }
+
+    /// Waits until the node has stopped by itself, and returns why.
+    ///
+    /// A node stops when one of its essential tasks or threads ends or panics, such as a listener or the writer of a log.
+    /// Its links close, and its calls fail with [`Closed`](crate::ErrorKind::Closed). A server should then exit, or drop
+    /// the node and start a new one. A panic in a resolver, a function or a trigger does not stop the node.
+    pub async fn stopped(&self) -> NodeError {
+        self.shared.while_driven(std::future::pending::<()>()).await;
+        NodeError::new(NodeErrorKind::Closed, self.shared.closed().to_string())
     }
 
     /// Stops the node. It ends its request sessions at remote stores, notifies its neighbours, sends the accepted messages,

@@ -322,7 +322,10 @@ impl Tasks {
             let raft = self.start(outputs, incoming, checkpoint).await?;
             let _ = started.send(raft);
             let ended = self.running.join_next().await;
-            ended.and_then(Result::ok).unwrap_or(Ok(()))
+            ended.unwrap_or(Ok(Ok(()))).unwrap_or_else(|error| {
+                let message = format!("the member has stopped, because its {error}");
+                Err(RaftError::new(RaftErrorKind::Closed, message))
+            })
         };
         let ended = shared.unless_stopped(run).await.flatten();
         shared.stop(ended.err().unwrap_or_else(RaftError::closed));

@@ -261,7 +261,7 @@ kinds! {
         "restart the older node with the newer program; a cluster resumes once a majority has one version, without `dhlrs cluster recover`";
     /// A listener accepts no connections.
     ListenerDown, "listener_down",
-        "check the broker or daemon at this URL; if the listener has stopped, restart the node";
+        "check the broker or daemon at this URL";
     /// The radio airtime budget is too low to send any changes.
     BudgetTooLow, "budget_too_low",
         "raise ?budget=, or link this node to fewer nodes";

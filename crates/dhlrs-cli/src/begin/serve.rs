@@ -101,28 +101,59 @@ pub(crate) async fn serve(
         let hint = "add --store NAME=replicated, or leave --root-key out";
         return Err(Failure::new(FailureKind::Usage, why).hint(hint));
     }
+    #[cfg(feature = "_planted-faults")]
+    plant_failure(&(&node).into());
     let urls = node.listen_urls();
     let http_url = http.url();
     let serving = http.serve((&node).into());
     say_who_may_connect(&args, &(&node).into());
-    for url in urls.into_iter().chain(http_url) {
-        out.line(&ready_line(node.name(), &node.key(), &url, json))?;
-    }
-    out.flush()?;
+    say_ready(
+        node.name(),
+        &node.key(),
+        urls.into_iter().chain(http_url),
+        json,
+        out,
+    );
     systemd::notify_ready("serving");
     let reloading = files.follow((&node).into());
 
     // In-flight requests are still answered while the node shuts down.
     let running = async {
-        stop.asked_or_let_go(args.until_stdin_ends).await;
+        tokio::select! {
+            biased;
+            why = node.stopped() => return Err(Failure::new(FailureKind::Node(why.kind()), why.to_string())),
+            () = stop.asked_or_let_go(args.until_stdin_ends) => {}
+        }
         node.shutdown().await;
+        Ok(Exit::Done)
     };
     tokio::select! {
         never = serving => match never {},
         never = reloading => match never {},
-        () = running => {}
+        ended = running => ended,
     }
-    Ok(Exit::Done)
+}
+
+/// Like the log, these lines are dropped if they cannot be written: they often share its file.
+fn say_ready(
+    name: &NodeName,
+    key: &PublicKey,
+    mut urls: impl Iterator<Item = String>,
+    json: bool,
+    out: &mut Output,
+) {
+    let said = urls.try_for_each(|url| out.line(&ready_line(name, key, &url, json)));
+    if said.and_then(|()| out.flush()).is_err() {
+        // Otherwise the buffered lines would fail the command when it ends.
+        *out = Output::new();
+    }
+}
+
+#[cfg(feature = "_planted-faults")]
+fn plant_failure(node: &dhlrs::NodeHandle) {
+    if std::env::var_os("DHLRS_PLANTED_FAULT").is_some_and(|fault| fault == "end-a-task") {
+        tokio::spawn(node.supervisor().service("a planted task", async {}));
+    }
 }
 
 fn ready_line(name: &NodeName, key: &PublicKey, url: &str, json: bool) -> String {

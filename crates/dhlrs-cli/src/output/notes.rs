@@ -1,12 +1,10 @@
 //! Errors and notes, on standard error.
 
-use std::io::Write;
-
 use dhlrs_wire::{Interface, Note};
 use serde_json::json;
 
 use crate::error::{Failure, FailureKind};
-use crate::output::terminal;
+use crate::output::{log, terminal};
 
 /// Prints a failure to standard error.
 pub(crate) fn tell(failure: &Failure, json: bool) {
@@ -24,8 +22,7 @@ pub(crate) fn tell(failure: &Failure, json: bool) {
 
 /// Prints lines to standard error.
 pub(crate) fn note(text: &str) {
-    // If writing to standard error fails, there is nowhere left to report the failure.
-    let _ = terminal::stderr().write_all(format!("{text}\n").as_bytes());
+    log::write(&terminal::for_stderr(&format!("{text}\n")));
 }
 
 /// Prints a non-fatal note to standard error, as one line of text or as `{"note":{"kind","message","hint"}}`.

@@ -26,8 +26,6 @@ pub(crate) enum Escapes {
     Controls,
     /// Control characters, plus bidirectional embeddings, overrides and isolates.
     ControlsAndDirections,
-    /// Like `ControlsAndDirections`, but lets ESC through. For coloured log lines, in which untrusted ESCs are already escaped.
-    AllButColours,
 }
 
 impl Escapes {
@@ -38,7 +36,6 @@ impl Escapes {
             Self::Nothing => false,
             Self::Controls => is_control,
             Self::ControlsAndDirections => is_control || turns,
-            Self::AllButColours => (is_control && c != '\u{1b}') || turns,
         }
     }
 }
@@ -106,23 +103,34 @@ pub(crate) fn stdout() -> Shown<io::Stdout> {
     Shown::new(out, escapes)
 }
 
-/// Returns a writer for standard error. Control characters are escaped even if the stream is redirected, because error
+/// Escapes lines for standard error. Control characters are escaped even if the stream is redirected, because error
 /// messages are meant for people.
-pub(crate) fn stderr() -> Shown<io::Stderr> {
-    let out = io::stderr();
-    let escapes = match out.is_terminal() {
-        true => Escapes::ControlsAndDirections,
-        false => Escapes::Controls,
+pub(crate) fn for_stderr(lines: &str) -> Vec<u8> {
+    let escapes = if io::stderr().is_terminal() {
+        Escapes::ControlsAndDirections
+    } else {
+        Escapes::Controls
     };
-    Shown::new(out, escapes)
+    let mut shown = Shown::new(Vec::new(), escapes);
+    // Writing to memory cannot fail.
+    let _ = shown.text(lines);
+    shown.out
 }
 
-/// Returns a writer for log lines on standard error. Colour codes pass through if [`has_colours`] is true.
-pub(crate) fn log() -> Shown<io::Stderr> {
-    match has_colours() {
-        true => Shown::new(io::stderr(), Escapes::AllButColours),
-        false => stderr(),
+/// Escapes a text for the log, where it must neither begin a new line nor steer a terminal.
+pub(crate) fn one_line(text: &str) -> String {
+    let mut line = String::with_capacity(text.len());
+    for c in text.chars() {
+        let is_separator = matches!(c, '\u{2028}' | '\u{2029}');
+        if c == '\n' {
+            line.push_str("\\n");
+        } else if is_separator || Escapes::ControlsAndDirections.includes(c) {
+            line.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            line.push(c);
+        }
     }
+    line
 }
 
 /// Whether to colour log lines: true on a terminal, unless `$NO_COLOR` is set and not empty.
@@ -162,11 +170,6 @@ mod tests {
             Escapes::ControlsAndDirections,
             text,
             &format!("{controls}{directions}"),
-        );
-        shows(
-            Escapes::AllButColours,
-            text,
-            &format!("{}{directions}", controls.replace("\\u001b", "\u{1b}")),
         );
     }
 

@@ -10,6 +10,8 @@ use dhlrs_node::{Identity, Node, NodeBuilder, PublicKey, Setup, StoreOptions, vf
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
+use futures_util::FutureExt;
+use futures_util::future::pending;
 use futures_util::future::{BoxFuture, select_all};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -342,14 +344,20 @@ impl Prepared {
             listen,
             has_secret,
         );
+        let supervisor = dhlrs_node::NodeHandle::from(&node).supervisor().clone();
         let mut tasks = JoinSet::new();
-        tasks.spawn(report_changes(process.clone()));
-        tasks.spawn(keep_session(process.clone(), own_store));
-        tasks.spawn(keep_house(process.clone()));
-        tasks.spawn(release_dropped(process.clone()));
-        tasks.spawn(wake_delayed(process.clone()));
+        tasks.spawn(supervisor.service("the member's report", report_changes(process.clone())));
+        tasks.spawn(supervisor.service(
+            "the member's session",
+            keep_session(process.clone(), own_store),
+        ));
+        tasks.spawn(supervisor.service("the housekeeping", keep_house(process.clone())));
+        tasks.spawn(supervisor.service("the release of claims", release_dropped(process.clone())));
+        tasks.spawn(supervisor.service("the timer of jobs", wake_delayed(process.clone())));
         let watched = process.clone();
         let hosting = host_actors(process.clone(), hosts.clone(), calls);
+        let hosting = supervisor.service("the host of actors", hosting);
+        let discovery = supervisor.task("the discovery of members", discovery.run());
         // These tasks keep running while the member closes: its successor may still have to connect, and callers need
         // answers.
         let failure = async move {
@@ -359,9 +367,12 @@ impl Prepared {
                     .map(|shard| Box::pin(shard.member.stopped())),
             );
             tokio::select! {
+                // When the node fails, Raft stops too, but does not know why.
+                biased;
+                why = supervisor.failed() => ClusterError::new(ClusterErrorKind::Closed, why),
                 (error, ..) = stopped => error.into(),
-                error = discovery.run(), if !watched.is_isolated => error,
-                () = hosting => ClusterError::closed(),
+                Some(error) = discovery, if !watched.is_isolated => error,
+                never = hosting.then(|()| pending()) => never,
             }
         };
         let member = MemberHandle::run(process.clone(), node, |node, is_closed| {

@@ -37,7 +37,7 @@ impl Reporter {
                 // Unlike `eprintln`, this does not panic when stderr is closed.
                 let _ = std::io::Write::write_all(
                     &mut std::io::stderr(),
-                    format!("{line}\n").as_bytes(),
+                    format!("{}\n", line.replace(char::is_control, " ")).as_bytes(),
                 );
             }
             Self::Usual if is_problem => tracing::warn!("{line}"),

@@ -163,3 +163,18 @@ async fn a_panic_uses_a_try_although_the_program_closes() {
         (1, Some("its worker has panicked"))
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_in_a_task_of_a_member_stops_the_member_and_says_why() {
+    let mut lab = Lab::of_three().await;
+    lab[0].close().await;
+    lab.configure(|config| {
+        config.report(|line| assert!(line.contains("stopped"), "a broken report"))
+    });
+    lab.start(0).await;
+    let error = soon(lab[0].stopped()).await;
+    assert_eq!(error.kind(), ClusterErrorKind::Closed);
+    assert!(error.to_string().contains("a broken report"), "{error}");
+    assert!(lab[0].store().set("x", 1).await.is_err());
+    soon(lab[1].store().set("x", 1)).await.unwrap();
+}

@@ -32,7 +32,7 @@ pub(crate) struct Users {
     jwt: Jwt,
     node: NodeHandle,
     /// The task that fetches keys. It ends with the router.
-    fetching: OnceLock<JoinSet<Infallible>>,
+    fetching: OnceLock<JoinSet<Option<Infallible>>>,
     shares: Mutex<Shares>,
 }
 
@@ -111,7 +111,12 @@ impl Users {
     }
 
     fn start_fetching(&self) {
-        let task = || self.jwt.clone().follow_keys(self.node.clone());
+        let task = || {
+            let following = self.jwt.clone().follow_keys(self.node.clone());
+            self.node
+                .supervisor()
+                .task("the fetcher of keys for JWTs", following)
+        };
         self.fetching.get_or_init(|| JoinSet::from_iter([task()]));
     }
 }

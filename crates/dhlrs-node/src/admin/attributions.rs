@@ -14,11 +14,12 @@ use dhlrs_store::ReplicaAttributions;
 use dhlrs_wire::{AttributionsWanted, ProblemKind, Reply, Request, WANTED_AUTHORS_MAX};
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
+use crate::supervisor::{Tasks, joined};
 
 const FIRST_RETRY: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 3_600);
@@ -35,11 +36,15 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Runs a collector for each store that has the option, until the node stops.
 pub(crate) async fn collect_attributions(node: NodeHandle) {
     let mut stores = node.shared.published.subscribe();
-    let (mut running, mut collectors) = (BTreeSet::new(), JoinSet::new());
+    let mut running = BTreeSet::new();
+    let mut collectors = Tasks::new(&node.shared.supervisor);
     loop {
         for (store, published) in stores.borrow_and_update().iter() {
             if published.borrow().collects_attributions && running.insert(store.clone()) {
-                collectors.spawn(Collector::new(node.clone(), store.clone()).run());
+                collectors.task(
+                    "a collector of attributions",
+                    Collector::new(node.clone(), store.clone()).run(),
+                );
             }
         }
         if stores.changed().await.is_err() {
@@ -148,7 +153,7 @@ impl Collector {
             // If the files cannot be read, the attempt to write them reports the problem.
             let read = move |key| (key, reader.last_stamp(&key).unwrap_or(0));
             let stored = spawn_blocking(move || Vec::from_iter(unknown.into_iter().map(read)));
-            for (key, stored) in stored.await.map_err(|_| Error::closed())? {
+            for (key, stored) in joined(stored.await).ok_or_else(Error::closed)? {
                 self.authors.entry(key).or_default().stored = stored;
             }
         }
@@ -266,7 +271,7 @@ impl Collector {
             files.clone(),
         );
         let keeping = spawn_blocking(move || (files.keep(received, &mut last), last));
-        let (kept, last) = keeping.await.map_err(|_| Error::closed())?;
+        let (kept, last) = joined(keeping.await).ok_or_else(Error::closed)?;
         let mut has_advanced = false;
         for (key, stored) in &last {
             let author = self.authors.entry(*key).or_default();

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::clock::ms;
 use crate::disk::Cause;
 use crate::mailbox::shared::Shared;
+use crate::supervisor::joined;
 
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// The pause is at least this multiple of the last round's duration.
@@ -25,7 +26,9 @@ pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: 
                 .map(|dir| trim(dir, keep))
                 .sum::<Result<u64, _>>()
         });
-        let Ok(round) = round.await else { return };
+        let Some(round) = joined(round.await) else {
+            return;
+        };
         let (bytes, problem) = match (round, keep) {
             (Ok(0) | Err(_), None) => (None, None),
             (Ok(bytes), None) => (

@@ -43,6 +43,13 @@ impl StoreHandle {
 }
 
 impl NodeHandle {
+    /// The supervisor, for the essential tasks of other crates.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn supervisor(&self) -> &crate::Supervisor {
+        &self.shared.supervisor
+    }
+
     /// The name of the node.
     #[must_use]
     pub fn name(&self) -> &NodeName {

@@ -285,6 +285,9 @@ impl StoreHandle {
         let Some(published) = published.filter(|_| self.is_local()) else {
             return Err(self.not_local("snapshot"));
         };
+        if let Some(failure) = self.shared.failure() {
+            return Err(failure);
+        }
         let published = published.borrow();
         if let Some(refusal) = &published.overdue {
             return Err(refusal.clone().into());
@@ -316,13 +319,19 @@ impl StoreHandle {
         let published = published.filter(|_| self.is_local());
         let mut published = published.ok_or_else(|| self.not_local("snapshot"))?;
         loop {
+            if let Some(failure) = self.shared.failure() {
+                return Err(failure);
+            }
             // Clone the value, because the driver cannot publish while the channel is borrowed.
             let now = published.borrow_and_update().clone();
             if let Some(found) = look(&now.tree, now.revision) {
                 return Ok(found);
             }
             drop(now);
-            published.changed().await.map_err(|_| Error::closed())?;
+            published
+                .changed()
+                .await
+                .map_err(|_| self.shared.closed())?;
         }
     }
 

@@ -139,6 +139,7 @@ impl BlobDisk {
         data: Option<Arc<dyn DataDirectory>>,
         has_stores: bool,
         inputs: mpsc::Sender<Input>,
+        supervisor: &crate::Supervisor,
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
@@ -170,6 +171,7 @@ impl BlobDisk {
             drop(worker);
             let _ = has_ended.send(());
         };
+        let work = supervisor.task("the thread of blobs", work);
         if has_files {
             let runtime = tokio::runtime::Handle::current();
             thread::Builder::new()

@@ -167,7 +167,7 @@ impl<V: Vfs> OpenLog<V> {
             let _ = inputs.blocking_send(Input::Checkpointed { store, is_written });
         };
         let thread = thread::Builder::new().name(format!("dhlrs {} checkpoint", self.worker.store));
-        match thread.spawn(write) {
+        match self.spawn(thread, write) {
             Ok(thread) => Some(thread),
             Err(error) => {
                 warn!(store = %self.worker.store, %error, "a checkpoint could not be written");
@@ -202,7 +202,7 @@ impl<V: Vfs> OpenLog<V> {
         };
         let thread = thread::Builder::new().name(format!("dhlrs {} prune", self.worker.store));
         match check {
-            Ok(Some(check)) => match thread.spawn(move || read(check)) {
+            Ok(Some(check)) => match self.spawn(thread, move || read(check)) {
                 Ok(thread) => return Some(thread),
                 Err(error) => {
                     warn!(store = %self.worker.store, %error, "old parts of the log could not be removed");
@@ -212,6 +212,15 @@ impl<V: Vfs> OpenLog<V> {
             Err(error) => not_removed(&self.worker.store, &error),
         }
         None
+    }
+
+    fn spawn(
+        &self,
+        thread: thread::Builder,
+        work: impl FnOnce() + Send + 'static,
+    ) -> std::io::Result<JoinHandle<()>> {
+        let supervisor = self.berth.pool.supervisor.clone();
+        thread.spawn(move || _ = supervisor.call("the thread of a checkpoint", work))
     }
 }
 
@@ -228,10 +237,9 @@ fn not_removed(store: &StoreName, error: &StorageError) {
 }
 
 fn join(thread: &mut Option<JoinHandle<()>>) {
-    if let Some(thread) = thread.take()
-        && thread.join().is_err()
-    {
-        warn!("a thread that writes or reads checkpoints panicked");
+    if let Some(thread) = thread.take() {
+        // The supervisor has caught any panic.
+        let _ = thread.join();
     }
 }
 

@@ -4,9 +4,10 @@
 //! few threads. The blocking threads of tokio would not do: they are limited, and end with their runtime.
 
 use std::collections::VecDeque;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::{io, thread};
+
+use crate::supervisor::Supervisor;
 
 /// The number of threads that wait for a task. Further threads end.
 const IDLE_THREADS_MAX: usize = 8;
@@ -19,6 +20,7 @@ type Task = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
 pub(super) struct Pool {
+    pub(super) supervisor: Supervisor,
     state: Mutex<State>,
     has_tasks: Condvar,
 }
@@ -64,7 +66,9 @@ impl Pool {
             state.running_chores += 1;
             drop(state);
             let pool = self.clone();
-            self.run(move || std::iter::from_fn(|| pool.next_chore()).for_each(execute));
+            self.run(move || {
+                std::iter::from_fn(|| pool.next_chore()).for_each(|chore| pool.execute(chore))
+            });
         }
     }
 
@@ -85,13 +89,18 @@ impl Pool {
             .stack_size(STACK_BYTES)
             .spawn(move || {
                 while let Some(task) = pool.next_task() {
-                    execute(task);
+                    pool.execute(task);
                     pool.state().idle_threads += 1;
                 }
             })?;
         state.idle_threads += 1;
         state.has_thread = true;
         Ok(())
+    }
+
+    /// The thread survives a panic, because it must still close the other logs.
+    fn execute(&self, task: Task) {
+        self.supervisor.call("the thread of a log", task);
     }
 
     fn next_task(&self) -> Option<Task> {
@@ -116,11 +125,6 @@ impl Pool {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// A panic drops the task's log, which fences only that store.
-fn execute(task: Task) {
-    let _ = catch_unwind(AssertUnwindSafe(task));
 }
 
 #[cfg(test)]

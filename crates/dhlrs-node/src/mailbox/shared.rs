@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::disk::usage::DiskUsage;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::mailbox::command::{COMMANDS_MAX, Command, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::note_log::NoteLog;
@@ -25,6 +25,7 @@ use crate::mailbox::signals::Signals;
 use crate::mailbox::turn_times::TurnTimes;
 use crate::mailbox::turns::Turns;
 use crate::mailbox::update_queues::UpdateQueues;
+use crate::supervisor::Supervisor;
 
 /// The tree that the readers of a store see.
 #[derive(Clone, Debug)]
@@ -103,9 +104,21 @@ pub(crate) struct Shared {
     pub(crate) neighbours: watch::Receiver<Neighbours>,
     /// Signals that the driver has stopped: the sender is dropped with the driver.
     pub(crate) driver: watch::Receiver<()>,
+    pub(crate) supervisor: Supervisor,
 }
 
 impl Shared {
+    /// Returns the error of a call to a node that has stopped.
+    pub(crate) fn closed(&self) -> Error {
+        self.failure().unwrap_or_else(Error::closed)
+    }
+
+    /// `None`: no essential part of the node has failed.
+    pub(crate) fn failure(&self) -> Option<Error> {
+        let message = self.supervisor.failure()?;
+        Some(Error::new(ErrorKind::Closed, message))
+    }
+
     pub(crate) fn next_call(&self) -> CallId {
         CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1)
     }
@@ -143,7 +156,7 @@ impl Shared {
     ) -> Result<Call, Error> {
         // If tokio made the task yield here, a later write could overtake this one.
         let permit = tokio::task::coop::unconstrained(self.commands.reserve()).await;
-        let permit = permit.map_err(|_| Error::closed())?;
+        let permit = permit.map_err(|_| self.closed())?;
         let (call, command) = self.make(is_write, input);
         permit.send(command);
         Ok(call)
@@ -202,9 +215,9 @@ impl Shared {
         self.commands
             .send(Command::With(run))
             .await
-            .map_err(|_| Error::closed())?;
+            .map_err(|_| self.closed())?;
         let answer = self.while_driven(answer).await;
-        answer.and_then(Result::ok).ok_or_else(Error::closed)
+        answer.and_then(Result::ok).ok_or_else(|| self.closed())
     }
 
     /// Reports a problem with a URL or a file in the status, and logs it if it is new. `None` clears the problem.
@@ -241,8 +254,8 @@ impl Call {
         self.live = false;
         match answer.and_then(Result::ok) {
             Some(result) => result.map_err(Error::from),
-            None if self.is_write => Err(Error::closed().with_unknown_outcome()),
-            None => Err(Error::closed()),
+            None if self.is_write => Err(self.shared.closed().with_unknown_outcome()),
+            None => Err(self.shared.closed()),
         }
     }
 }

@@ -77,8 +77,6 @@ impl Bound {
                 Ok(channel) => channel,
                 Err(error) if error.kind() == TransportErrorKind::Closed => {
                     warn!(url = %self.url(), %error, "the listener has stopped");
-                    let failure = format!("the listener has stopped: {error}");
-                    let _ = commands.send(self.report(Some(failure))).await;
                     return;
                 }
                 Err(error) if error.kind() == TransportErrorKind::Unavailable => {

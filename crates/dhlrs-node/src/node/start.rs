@@ -10,14 +10,13 @@ use dhlrs_engine::Input;
 use dhlrs_engine::{AccessList, Config, Engine, REMOTE_RESOLVER, Relaying};
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_link::KeyTenure;
-use dhlrs_path::{NodeName, StoreName};
+use dhlrs_path::NodeName;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
 use dhlrs_rules::FunctionOptions;
 use dhlrs_store::ControlKeeper;
 use dhlrs_transport::{Registry, TransportUrl};
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 
 use crate::admin::attributions::collect_attributions;
 use crate::admin::history::tend_history;
@@ -52,10 +51,7 @@ use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::admission::{access_file, principals, user_key};
 use crate::node::builder::NodeBuilder;
-use crate::node::checks::{
-    Topic, check_exact_forwards, check_member, check_rules, paused_topics, stores, topics,
-    warn_of_lacking_targets,
-};
+use crate::node::store_plan::{PlannedTopics, StorePlan};
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
@@ -63,6 +59,7 @@ use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 use crate::setup::merging::Merge;
+use crate::supervisor::Tasks;
 use crate::topics::TopicTask;
 use crate::topics::messages::commands;
 
@@ -114,7 +111,13 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     )
     .await?;
     introduce(&mut engine, &network, data.as_deref());
-    let plan = StorePlan::check(&mut builder, data.as_deref(), &network, &mut setup)?;
+    let plan = StorePlan::check(
+        &mut builder,
+        data.as_deref(),
+        &network.registry,
+        &network.listens,
+        &mut setup,
+    )?;
     let kept = KeptOptions::new(setup.dir.clone(), &plan.stores);
 
     let parts = DriverParts {
@@ -142,10 +145,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let running = run_driver(driver, plan.stores, &functions).await;
     let running = running.map_err(|error| setup.explain(error))?;
 
-    let mut outside = JoinSet::new();
+    let mut outside = Tasks::new(&ends.shared.supervisor);
     if let Err(error) = setup.save().await {
         tracing::warn!("the set-up is not saved yet: {error}");
-        outside.spawn(setup.save_later());
+        outside.task("saving the set-up", setup.save_later());
     }
     let stores = RunningStores {
         node: NodeHandle {
@@ -153,27 +156,32 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         },
         defaults: builder.store_defaults.clone(),
     };
-    outside.spawn(Administration::new(stores.clone(), access, kept).run(ends.admin_calls));
+    outside.service(
+        "the administration",
+        Administration::new(stores.clone(), access, kept).run(ends.admin_calls),
+    );
     spawn_history_upkeep(&mut outside, &builder, &stores.node);
     if let Some(dir) = real_dir(&builder)
         .filter(|_| joined.is_some())
         .map(FilePath::to_owned)
     {
-        outside.spawn(
+        outside.task(
+            "the return of old replicas",
             OldCopies::hand_over(stores.node.clone(), &dir)
                 .await?
                 .follow(),
         );
     }
-    spawn_topics(
-        &mut outside,
-        (plan.topics, plan.paused),
-        &ends.shared,
-        &network,
-    )?;
-    outside.spawn(collect_attributions(stores.node.clone()));
+    spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
+    outside.service(
+        "a collector of attributions",
+        collect_attributions(stores.node.clone()),
+    );
     for store in fetching {
-        outside.spawn(Fetcher::new(stores.node.clone(), store).run());
+        outside.task(
+            "a fetcher of attachments",
+            Fetcher::new(stores.node.clone(), store).run(),
+        );
     }
     let inviter = joined.as_ref().map(|joined| &joined.url);
     let listeners = network.dial(
@@ -185,10 +193,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     )?;
     if let Some(joined) = joined {
         joined.await_first_grants(&stores, &plan.stored).await;
-        outside.spawn(joined.follow(stores));
+        outside.task("the task of the invitation", joined.follow(stores));
     }
     for listener in listeners {
-        outside.spawn(listener.run(ends.linker.commands.clone()));
+        outside.service("a listener", listener.run(ends.linker.commands.clone()));
     }
     Ok(Node::new(
         ends.shared,
@@ -266,7 +274,7 @@ impl Network {
     /// Starts the tasks that open links. Returns the listeners, which start last.
     fn dial(
         self,
-        outside: &mut JoinSet<()>,
+        outside: &mut Tasks,
         linker: &Linker,
         inviter: Option<&TransportUrl>,
         dir: Option<&FilePath>,
@@ -286,14 +294,17 @@ impl Network {
                 is_heard: false,
                 remembers_key: true,
             };
-            outside.spawn(dialer.run(place, is_quiet, random_seed()?));
+            outside.service("a dialer", dialer.run(place, is_quiet, random_seed()?));
         }
         for membership in self.memberships {
             let dir = dir.map(FilePath::to_owned);
-            outside.spawn(membership.run(linker.clone(), dir, random_seed()?));
+            outside.service(
+                "the discovery in a mesh",
+                membership.run(linker.clone(), dir, random_seed()?),
+            );
         }
         if let Some(url) = of_radio {
-            outside.spawn(report_airtime(linker.clone(), url));
+            outside.task("the report of airtime", report_airtime(linker.clone(), url));
         }
         Ok(self.listeners)
     }
@@ -307,62 +318,6 @@ fn introduce(engine: &mut Engine, network: &Network, data: Option<&dyn DataDirec
         engine.recall_roster(rows);
     }
     engine.recall_names(data.map(crate::disk::names::load).unwrap_or_default());
-}
-
-/// The stores that the node opens, with validated options.
-struct StorePlan {
-    stores: Vec<StoreOptions>,
-    /// The names of the stores that had a log before this start.
-    stored: Vec<String>,
-    /// The name that addresses any member of the cluster. `None`: the node is not a member.
-    any: Option<NodeName>,
-    topics: Vec<Topic>,
-    /// The saved topics that this start omits.
-    paused: Vec<Topic>,
-}
-
-impl StorePlan {
-    /// Moves the store options out of the builder, validates them, and adds the saved ones.
-    fn check(
-        builder: &mut NodeBuilder,
-        data: Option<&dyn DataDirectory>,
-        network: &Network,
-        setup: &mut Merge,
-    ) -> Result<Self, NodeError> {
-        let mut stores = stores(take(&mut builder.stores), data, &builder.store_defaults)?;
-        let stored = data
-            .map(DataDirectory::stores)
-            .transpose()?
-            .unwrap_or_default();
-        check_rules(&mut stores, &stored, &builder.functions)?;
-        check_exact_forwards(&stores)?;
-        warn_of_lacking_targets(&builder.name, &stores);
-        let any = check_member(&stores, &network.listens, builder.root_key.is_some())?;
-        setup.take_given(&builder.name, builder.history, &mut stores);
-        let topics = topics(&network.registry, &stores)?;
-        let stores = stores.into_iter().map(|options| setup.complete(options));
-        let stores = stores.collect::<Result<Vec<_>, _>>()?;
-        Ok(Self {
-            paused: paused_topics(&stores, &topics)?,
-            stores,
-            stored,
-            any,
-            topics,
-        })
-    }
-
-    fn fetching_stores(&self) -> Vec<StoreName> {
-        self.stores
-            .iter()
-            .filter(|options| options.fetches_attachments)
-            .filter_map(|options| options.name.clone().ok())
-            .collect()
-    }
-
-    fn strong_stores(&self) -> impl Iterator<Item = &StoreOptions> {
-        let stores = self.stores.iter();
-        stores.filter(|options| options.kind.cluster().is_some())
-    }
 }
 
 struct DriverParts {
@@ -407,10 +362,15 @@ fn wire_driver(
         readers: Readers::default(),
         inviter: parts.inviter,
     };
+    let supervisor = parts
+        .data
+        .as_ref()
+        .map(|data| data.supervisor().clone())
+        .unwrap_or_default();
     // From here on, only the log and blob threads hold a sender, so the channel closes when they
     // have ended.
-    let blobs =
-        BlobDisk::start(parts.data, !plan.stores.is_empty(), to_driver).map_err(|error| {
+    let blobs = BlobDisk::start(parts.data, !plan.stores.is_empty(), to_driver, &supervisor)
+        .map_err(|error| {
             let what = format!("cannot start the thread for blobs: {error}");
             NodeError::caused_by(NodeErrorKind::Storage, what, error)
         })?;
@@ -444,6 +404,7 @@ fn wire_driver(
             .collect(),
         neighbours: seen,
         driver: is_there,
+        supervisor: supervisor.clone(),
     };
     let driver = Driver {
         engine: parts.engine,
@@ -469,6 +430,7 @@ fn wire_driver(
             let what = format!("cannot start the thread of the watchdog: {error}");
             NodeError::caused_by(NodeErrorKind::Storage, what, error)
         })?,
+        supervisor,
         _here: here,
     };
     let linker = Linker {
@@ -517,14 +479,15 @@ async fn run_driver(
         }
     };
     driver.engine.know_functions(functions);
-    let running = Running::new(tokio::spawn(driver.run()));
+    let supervisor = driver.supervisor.clone();
+    let running = Running::new(tokio::spawn(driver.run()), supervisor);
     for store in opening {
         store.wait().await?;
     }
     Ok(running)
 }
 
-fn spawn_history_upkeep(outside: &mut JoinSet<()>, builder: &NodeBuilder, node: &NodeHandle) {
+fn spawn_history_upkeep(outside: &mut Tasks, builder: &NodeBuilder, node: &NodeHandle) {
     let Some(dir) = real_dir(builder) else {
         return;
     };
@@ -532,15 +495,19 @@ fn spawn_history_upkeep(outside: &mut JoinSet<()>, builder: &NodeBuilder, node: 
         .into_iter()
         .chain(builder.member_dir.clone())
         .collect();
-    outside.spawn(tend_history(node.shared.clone(), dirs, builder.history));
+    outside.task(
+        "the upkeep of history",
+        tend_history(node.shared.clone(), dirs, builder.history),
+    );
 }
 
 fn spawn_topics(
-    outside: &mut JoinSet<()>,
-    (running, paused): (Vec<Topic>, Vec<Topic>),
+    outside: &mut Tasks,
+    topics: PlannedTopics,
     shared: &Arc<Shared>,
     network: &Network,
 ) -> Result<(), NodeError> {
+    let PlannedTopics { running, paused } = topics;
     let first_paused = running.len();
     for (number, (store, pattern, url, used_for)) in running.into_iter().chain(paused).enumerate() {
         let task = TopicTask {
@@ -556,7 +523,7 @@ fn spawn_topics(
             warned: Default::default(),
             lead: None,
         };
-        outside.spawn(task.run());
+        outside.task("the task of a topic", task.run());
     }
     Ok(())
 }

@@ -33,6 +33,7 @@ use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
+use crate::supervisor::{Supervisor, joined};
 
 /// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
 /// of event streams.
@@ -69,6 +70,7 @@ pub(crate) struct Driver {
     pub(crate) functions: FunctionTasks,
     pub(crate) state: State,
     pub(crate) watchdog: Watchdog,
+    pub(crate) supervisor: Supervisor,
     /// Notifies waiting callers when the driver is dropped.
     pub(crate) _here: watch::Sender<()>,
 }
@@ -137,11 +139,21 @@ impl State {
 }
 
 impl Driver {
-    /// Runs until the node is shut down. Dropping the future ends everything that it owns.
+    /// Runs until the node is shut down, or has failed. Dropping the future ends everything that it owns.
     pub(crate) async fn run(mut self) {
+        let supervisor = self.supervisor.clone();
+        // The driver outlives its panic, so that callers find the reason when their channels close.
+        if let Some(stopped) = supervisor.task("the driver", self.serve()).await {
+            supervisor.task("the shutdown", self.shut_down()).await;
+            let _ = stopped.send(());
+        }
+    }
+
+    /// Returns the answer to the command to shut down.
+    async fn serve(&mut self) -> oneshot::Sender<()> {
         let mut look = interval(Duration::from_millis(LOOK_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let stopped = loop {
+        loop {
             // Handle due timers first, so that rules without a log start before the first request.
             let due = self.engine.next_wake_ms();
             if due.is_some_and(|at| at <= self.clock.now().monotonic_ms) {
@@ -178,9 +190,7 @@ impl Driver {
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
             }
-        };
-        self.shut_down().await;
-        let _ = stopped.send(());
+        }
     }
 
     fn check_logs(&mut self) {
@@ -339,15 +349,8 @@ impl Driver {
     }
 
     fn worked(&mut self, done: Result<Option<Input>, JoinError>) {
-        match done {
-            Ok(Some(input)) => self.handle(input),
-            Ok(None) => {}
-            Err(error) => {
-                let warning = format!(
-                    "a compaction, a query or a long read has failed, and others may fail until a restart: {error}"
-                );
-                self.state.log.warn(&warning);
-            }
+        if let Some(input) = joined(done).flatten() {
+            self.handle(input);
         }
     }
 

@@ -162,10 +162,7 @@ impl Driver {
                 self.state.work.spawn(async move {
                     let mut cache = cache.lock_owned().await;
                     let run = tokio::task::spawn_blocking(move || work.run_with(&mut cache));
-                    let worked = run.await.unwrap_or_else(|error| {
-                        tracing::warn!(%store, %error, "reading the history failed");
-                        None
-                    });
+                    let worked = crate::supervisor::joined(run.await).flatten();
                     worked.map(|worked| Input::Worked { store, worked })
                 });
             }

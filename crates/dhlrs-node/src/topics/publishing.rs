@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
 use crate::mailbox::shared::Published;
+use crate::supervisor::joined;
 use crate::topics::batch_builder::{FormerEnds, Maker};
 use crate::topics::event;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
@@ -468,7 +469,7 @@ impl<'a> Session<'a> {
             self.append(batch.records, progress).await?;
             (self.cursor.revision, self.cursor.records_of_next) = batch.upto;
         }
-        self.there = making.await.map_err(|_| End::Node)?;
+        self.there = joined(making.await).ok_or(End::Node)?;
         if self.there.is_empty() {
             self.note_position();
         }

@@ -18,6 +18,7 @@ pub(crate) struct Gate {
 #[derive(Debug, Default)]
 struct State {
     is_shut: bool,
+    panics: bool,
     waiting: usize,
 }
 
@@ -25,6 +26,11 @@ impl Gate {
     pub(crate) fn shut(&self, is_shut: bool) {
         self.state.lock().unwrap().is_shut = is_shut;
         self.changed.notify_all();
+    }
+
+    /// From now on, each append to any file panics.
+    pub(crate) fn begin_to_panic(&self) {
+        self.state.lock().unwrap().panics = true;
     }
 
     /// How many reads wait.
@@ -52,7 +58,8 @@ pub(crate) struct GatedVfs {
 #[derive(Debug)]
 pub(crate) struct GatedFile {
     file: MemoryFile,
-    gate: Option<Arc<Gate>>,
+    gate: Arc<Gate>,
+    is_gated: bool,
 }
 
 impl Vfs for GatedVfs {
@@ -61,14 +68,21 @@ impl Vfs for GatedVfs {
 
     fn create(&self, path: &Path) -> io::Result<GatedFile> {
         let file = self.disk.create(path)?;
-        Ok(GatedFile { file, gate: None })
+        Ok(GatedFile {
+            file,
+            gate: self.gate.clone(),
+            is_gated: false,
+        })
     }
 
     fn open(&self, path: &Path) -> io::Result<GatedFile> {
         let file = self.disk.open(path)?;
-        let is_checkpoint = path.extension().is_some_and(|is| is == "checkpoint");
-        let gate = is_checkpoint.then(|| self.gate.clone());
-        Ok(GatedFile { file, gate })
+        let is_gated = path.extension().is_some_and(|is| is == "checkpoint");
+        Ok(GatedFile {
+            file,
+            gate: self.gate.clone(),
+            is_gated,
+        })
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -102,12 +116,14 @@ impl Vfs for GatedVfs {
 
 impl VfsFile for GatedFile {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let panics = self.gate.state.lock().unwrap().panics;
+        assert!(!panics, "a broken disk");
         self.file.append(bytes)
     }
 
     fn read_at(&mut self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        if let Some(gate) = &self.gate {
-            gate.pass();
+        if self.is_gated {
+            self.gate.pass();
         }
         self.file.read_at(offset, buffer)
     }

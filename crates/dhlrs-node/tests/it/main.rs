@@ -14,6 +14,7 @@ mod checkpoints;
 mod deferred_syncs;
 mod durable;
 mod echoes;
+mod failures;
 mod following;
 mod forwards;
 mod gate;

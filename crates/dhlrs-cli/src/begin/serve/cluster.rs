@@ -6,12 +6,12 @@ use serde_json::json;
 use crate::begin::serve::http::Server;
 use crate::begin::serve::reloading::Reloading;
 use crate::begin::serve::store_options::with_bindings;
-use crate::begin::serve::{directory, extended, ready_line, say_who_may_connect};
+use crate::begin::serve::{directory, extended, say_ready, say_who_may_connect};
 use crate::command::ServeArgs;
 use crate::error::{Exit, Failure};
 use crate::maintenance::version;
-use crate::output::Output;
-use crate::output::notes::{note, remark};
+use crate::output::notes::remark;
+use crate::output::{Output, log};
 use crate::process::second_signal;
 use crate::process::signals::Stop;
 use crate::process::systemd;
@@ -41,6 +41,8 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     };
     node.report_commit(version::commit()).await;
     warn_of_owned_stores(&node, cluster.name(), json).await;
+    #[cfg(feature = "_planted-faults")]
+    super::plant_failure(&node);
     // Waiting for a quorum would block `systemctl start` on the first member, before the operator can start the others.
     systemd::notify_ready("waiting to join the cluster");
     let ended = tokio::select! {
@@ -67,13 +69,9 @@ async fn run(
     if let Ok(node) = cluster.node() {
         say_who_may_connect(args, &node);
     }
-    let mut urls = [url].into_iter().chain(http_url);
-    let said = urls
-        .try_for_each(|url| out.line(&ready_line(cluster.node_name(), &cluster.key(), &url, json)));
-    match said.and_then(|()| out.flush()) {
-        Ok(()) => cluster.stopped().await.into(),
-        Err(failure) => failure,
-    }
+    let urls = [url].into_iter().chain(http_url);
+    say_ready(cluster.node_name(), &cluster.key(), urls, json, out);
+    cluster.stopped().await.into()
 }
 
 /// Each member has its own store of such a name, so `//STORE` reaches different data at each member.
@@ -105,8 +103,8 @@ fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
             false => options,
         })
         .report(move |line| match json {
-            true => note(&json!({ "cluster": line }).to_string()),
-            false => note(line),
+            true => log::line(&json!({ "cluster": line }).to_string()),
+            false => log::line(line),
         });
     if !member.peer.is_empty() {
         config = config.peers(&member.peer);

@@ -181,7 +181,7 @@ async fn begin(
         .commands
         .reserve()
         .await
-        .map_err(|_| Error::closed())?;
+        .map_err(|_| shared.closed())?;
     let call = shared.next_call();
     let (began, begins) = oneshot::channel();
     let room = usize::try_from(credit).unwrap_or(usize::MAX) + OVER_CREDIT_PIECES;
@@ -227,7 +227,7 @@ async fn begin(
         bag_note: None,
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
-    match begun.ok_or_else(Error::closed)?? {
+    match begun.ok_or_else(|| handle.shared.closed())?? {
         Reply::Watching { from, .. } => {
             stream.from = Some(from);
             Ok(stream)
@@ -317,7 +317,10 @@ impl Watch {
             None => {
                 self.over = true;
                 let refusal = if self.life.shared.commands.is_closed() {
-                    Refusal::new(RefusalKind::Unavailable, "the node was shut down")
+                    Refusal::new(
+                        RefusalKind::Unavailable,
+                        self.life.shared.closed().to_string(),
+                    )
                 } else {
                     let message = "the watch received more changes than its buffer can hold";
                     Refusal::new(RefusalKind::Overloaded, message)
