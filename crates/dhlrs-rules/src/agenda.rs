@@ -42,6 +42,8 @@ pub const CAUSES_MAX: usize = 16;
 const SECOND_NS: i64 = 1_000_000_000;
 /// The maximum backoff, in ns, before a reaction is retried.
 const PAUSE_NS_MAX: i64 = 600 * SECOND_NS;
+/// The pause in ns before a rule retries a write that a full store has refused.
+const FULL_PAUSE_NS: i64 = 2 * SECOND_NS;
 /// The time in ns after which a call that keeps failing is abandoned.
 const FAILING_NS_MAX: i64 = 86_400 * SECOND_NS;
 
@@ -185,6 +187,8 @@ struct Reacting {
     recent: VecDeque<i64>,
     /// The time at which the rule has paid for its reactions, at its pace. `None`: it has not reacted.
     paid_at: Option<i64>,
+    /// The time in ns at which a full store refused the rule's last write. `None`: that write had another outcome.
+    refused_at: Option<i64>,
 }
 
 // The matches that share one key.
@@ -252,6 +256,13 @@ impl Reacting {
         } else if now.reactions_max < u64::MAX {
             self.recent.push_back(now.view.now.as_ns());
         }
+    }
+
+    /// Returns the end of the pause after a refusal by a full store. `None`: the rule may write at `time`.
+    fn full_until(&self, time: i64) -> Option<i64> {
+        let from = self.refused_at?;
+        let until = from.saturating_add(FULL_PAUSE_NS);
+        (from..until).contains(&time).then_some(until)
     }
 
     fn forget_old_reactions(&mut self, now: &Now<'_>) {
@@ -354,6 +365,8 @@ impl Agenda {
         };
         let rule = &mut self.rules[*index];
         rule.status.halted = Some(why);
+        // The rule resumes without an operator, who must still learn that it has missed revisions.
+        self.has_lost_own |= why == HaltReason::Memory && rule.manner.target == Target::Own;
         rule.forget_plain(rule.plain);
         for (_, standing) in std::mem::take(&mut rule.matches).all() {
             if let Standing::Keyed { key, .. } = standing

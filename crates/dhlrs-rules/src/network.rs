@@ -10,6 +10,7 @@ mod outputs;
 mod pairs;
 mod plan;
 mod process;
+mod room;
 mod rows;
 mod split;
 mod table;
@@ -57,8 +58,10 @@ pub(crate) struct Network {
     /// A counter that gives each new conclusion a sequence number, so that causes can be distinguished from their
     /// consequences.
     births: u32,
-    /// The sum of [`Node::held`].
-    held: u64,
+    /// The sum of [`Node::bytes`].
+    node_bytes: u64,
+    /// The memory that facts, matches and stored conclusions may still add. A node that needs more stops.
+    pub(crate) room_bytes: u64,
     /// The nodes with pending work, sorted by component number (`part`).
     queue: BTreeSet<(u32, NodeId)>,
     // Tables that may have lost rows in this step.
@@ -80,10 +83,8 @@ pub(crate) struct Network {
 impl Network {
     /// Estimates the memory of all facts and tuples. O(tables).
     pub(crate) fn memory_bytes(&self) -> u64 {
-        /// A tuple, with its links and its entries in hash tables.
-        const TUPLE_BYTES: u64 = 48;
         let facts: usize = self.tables.iter().map(Table::memory_bytes).sum();
-        facts as u64 + self.held * TUPLE_BYTES
+        facts as u64 + self.node_bytes
     }
 
     pub(crate) fn new(functions: Functions, matches_max: u64) -> Self {
@@ -99,7 +100,8 @@ impl Network {
             free: Vec::new(),
             by_op: HashMap::default(),
             births: 0,
-            held: 0,
+            node_bytes: 0,
+            room_bytes: u64::MAX,
             queue: BTreeSet::new(),
             touched_tables: Vec::new(),
             dropped_tables: Vec::new(),
@@ -221,6 +223,11 @@ impl Network {
             by_id.insert_unique(id_hash(id), slot, |slot| id_hash(table.id(*slot)));
             delta.plus.push(slot);
         }
+        let row_bytes = table.row_bytes() as u64;
+        self.change_room(
+            delta.minus.len() as u64 * row_bytes,
+            delta.plus.len() as u64 * row_bytes,
+        );
         self.deliver(node, &delta);
         (!delta.is_empty()).then_some(())
     }

@@ -102,6 +102,11 @@ pub enum Outcome {
     Changed,
     /// The store cannot be written now.
     Unavailable,
+    /// The store has no room for the write. The rule retries it after a pause, while other rules keep writing.
+    Full {
+        /// The error.
+        why: Text,
+    },
     /// The function has answered.
     Answered {
         /// The answer: JSON, or any other text.

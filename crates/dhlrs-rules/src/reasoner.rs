@@ -52,6 +52,8 @@ pub struct Reasoner {
     minute: Option<Timestamp>,
     /// The number of changed conclusions and records at which a step leaves further own writes to the next step.
     step_changes_max: usize,
+    /// Whether a rule is stopped with [`HaltReason::Memory`](crate::HaltReason::Memory).
+    lacks_memory: bool,
 }
 
 /// Changed conclusions, keyed by path, with their fields before and after the step.
@@ -90,6 +92,7 @@ impl Reasoner {
             stamp: 0,
             minute: None,
             step_changes_max: usize::MAX,
+            lacks_memory: false,
             rules,
             options,
         };
@@ -187,6 +190,25 @@ impl Reasoner {
     #[doc(hidden)]
     pub fn memory_bytes(&self) -> u64 {
         self.network.memory_bytes()
+    }
+
+    /// Limits what the following steps add to [`memory_bytes`](Self::memory_bytes) and to the tree of the conclusions.
+    /// A rule that needs more is stopped.
+    #[doc(hidden)]
+    pub const fn set_room(&mut self, bytes: u64) {
+        self.network.room_bytes = bytes;
+    }
+
+    /// Whether a rule is stopped for lack of memory.
+    #[doc(hidden)]
+    pub const fn lacks_memory(&self) -> bool {
+        self.lacks_memory
+    }
+
+    /// Returns the rules whose writes wait after [`Outcome::Full`](crate::Outcome::Full).
+    #[doc(hidden)]
+    pub fn waiting_for_room(&self) -> impl Iterator<Item = &str> {
+        self.agenda.waiting_for_room()
     }
 
     /// Returns the rules that were halted by the rate limit or a resource limit, in source order.

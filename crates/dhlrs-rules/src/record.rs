@@ -106,6 +106,9 @@ pub enum HaltReason {
         /// The limit.
         pairs_max: u64,
     },
+    /// The matches or conclusions of the rule, or of a rule that it depends on, exceed the memory that is left. Its
+    /// conclusions are frozen.
+    Memory,
     /// The rule's writes to own facts kept causing further matches. Its conclusions are still updated.
     Runaway,
 }

@@ -104,7 +104,7 @@ impl Agenda {
                 self.outbox.answered(&function);
                 return self.give_up(now, key, &named, &why);
             }
-            Outcome::NoAnswer { why } => (why, 0),
+            Outcome::NoAnswer { why } | Outcome::Full { why } => (why, 0),
             Outcome::RetryAfter { why, pause_ms } => (why, pause_ms),
             Outcome::Written { .. } | Outcome::Changed | Outcome::Unavailable => {
                 (Text::new("the function is unavailable"), 0)

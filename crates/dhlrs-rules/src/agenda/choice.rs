@@ -148,6 +148,7 @@ impl Agenda {
                 && !rule.manner.logs_calls()
                 && rule.manner.target != Target::Own
                 && self.paced_until(rule, time).is_none()
+                && rule.full_until(time).is_none()
                 && self.is_free(&rule.manner.target, time)
         });
         let first = free.filter_map(|(index, rule)| Some((index, rule.queue.first()?)));
@@ -246,9 +247,13 @@ impl Agenda {
         let timer = self.timers.first().map(|(at, _)| *at);
         let ready = self.ready.iter().map(|index| &self.rules[*index]);
         let ready = ready.filter(|rule| rule.status.halted.is_none());
+        let full = ready
+            .clone()
+            .filter_map(|rule| rule.full_until(now.as_ns()));
         let pauses = ready.filter_map(|rule| Some(self.targets.get(&rule.manner.target)?.until));
         let all = pauses
             .filter(|until| *until > now.as_ns())
+            .chain(full)
             .chain(timer)
             .chain(self.outbox.next_wake(now.as_ns()))
             .chain(self.slowed(now.as_ns()).map(|(_, until)| until))

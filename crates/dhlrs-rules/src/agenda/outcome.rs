@@ -50,12 +50,14 @@ impl Agenda {
             outcome,
             Outcome::Written { .. } | Outcome::Changed | Outcome::Answered { .. }
         );
+        self.rules[index].refused_at = matches!(outcome, Outcome::Full { .. }).then_some(time);
         if answers {
             self.targets.remove(&target);
             self.rules[index].status.last_error = None;
         }
         if let Outcome::NoAnswer { why }
         | Outcome::RetryAfter { why, .. }
+        | Outcome::Full { why }
         | Outcome::Refused { why } = &outcome
         {
             self.rules[index].status.last_error = Some(why.clone());
@@ -96,6 +98,12 @@ impl Agenda {
                 self.try_again(now, key, None);
             }
             Outcome::Answered { answer } => self.conclude(now, key, State::Fired, Some(answer)),
+            // The store is not paused as a whole, because the removals of other rules may make room.
+            Outcome::Full { .. } => {
+                // A refused write does not count towards the rate limit.
+                self.rules[index].recent.pop_back();
+                self.try_again(now, key, None);
+            }
             Outcome::Unavailable => {
                 self.pause(target, time);
                 self.try_again(now, key, None);
@@ -106,6 +114,13 @@ impl Agenda {
             }
             Outcome::Refused { why } => self.refused(now, key, rule, why),
         }
+    }
+
+    pub(crate) fn waiting_for_room(&self) -> impl Iterator<Item = &str> {
+        let is_writing = matches!(self.waits, Some(Wait::Outcome(_)));
+        let refused = self.rules.iter().filter(|rule| rule.refused_at.is_some());
+        let waiting = refused.filter(move |rule| is_writing || rule.status.due > 0);
+        waiting.map(|rule| rule.manner.name.as_str())
     }
 
     fn pause(&mut self, target: Target, time: i64) {

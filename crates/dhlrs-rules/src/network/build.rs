@@ -74,6 +74,7 @@ impl Network {
             state,
             doubtful: BTreeSet::new(),
             held: 0,
+            bytes: 0,
             is_stopped: false,
         };
         let id = match self.free.pop() {
@@ -229,8 +230,8 @@ impl Network {
         node.state = State::Empty;
         node.outputs = Outputs::default();
         (node.left, node.right, node.values) = Default::default();
-        self.held -= std::mem::take(&mut node.held);
         node.is_stopped = true;
+        self.count(id, 0);
         self.free.push(id);
     }
 

@@ -32,6 +32,8 @@ pub(crate) struct Groups {
     free: Vec<u32>,
     by_key: HashTable<u32>,
     touched: Vec<u32>,
+    /// The number of distinct values that the aggregates of all groups keep.
+    kept_values: usize,
 }
 
 #[derive(Debug, Default)]
@@ -78,7 +80,16 @@ impl Groups {
             free: Vec::new(),
             by_key: HashTable::new(),
             touched: Vec::new(),
+            kept_values: 0,
         }
+    }
+
+    /// Estimates the memory of the groups. O(1).
+    pub(crate) const fn memory_bytes(&self) -> u64 {
+        const GROUP_BYTES: usize = 256;
+        const KEPT_VALUE_BYTES: usize = 64;
+        ((self.groups.len() - self.free.len()) * GROUP_BYTES + self.kept_values * KEPT_VALUE_BYTES)
+            as u64
     }
 
     /// Adds a fact to, or removes it from, the group of a left tuple.
@@ -102,6 +113,7 @@ impl Groups {
             false => group.remove(&by),
         }
         for (state, take) in group.states.iter_mut().zip(takes) {
+            self.kept_values -= state.kept_values();
             match &take.of {
                 Some(of) => fact.read(of, |value| {
                     if is_added && matches!(state, Reduced::Sum { .. }) {
@@ -111,6 +123,7 @@ impl Groups {
                 }),
                 None => state.count(&Value::Bool(true), is_added),
             }
+            self.kept_values += state.kept_values();
         }
     }
 
@@ -291,6 +304,13 @@ impl Reduced {
                 values: BTreeMap::new(),
                 count,
             },
+        }
+    }
+
+    fn kept_values(&self) -> usize {
+        match self {
+            Self::Values { values, .. } => values.len(),
+            Self::Count(_) | Self::Sum { .. } => 0,
         }
     }
 

@@ -112,8 +112,10 @@ pub(crate) struct Node {
     pub(crate) state: State,
     /// For an `exists` in recursive rules: the tuples that lost a matching fact in this step.
     pub(crate) doubtful: BTreeSet<Vec<Slot>>,
-    /// The number of tuples that the node has emitted and not retracted.
+    /// The number of tuples that the node has emitted and not retracted. For a `React` node, the number of its matches.
     pub(crate) held: u64,
+    /// The estimated memory of the tuples in `held`, and of the node's groups.
+    pub(crate) bytes: u64,
     /// Whether this node, or a node that it depends on, has exceeded a limit.
     pub(crate) is_stopped: bool,
 }

@@ -9,6 +9,7 @@ use super::{
     groups::Groups,
     memory::{Entry, Memory},
     node::{Delta, Grouping, Pair, Slots},
+    room::TUPLE_BYTES,
     table::{Slot, Table},
     view::View,
 };
@@ -21,6 +22,8 @@ pub(crate) enum Exploded {
     Matches,
     /// The node exceeded its limit on pairs compared in one step.
     Pairs,
+    /// The node would need more memory than is left.
+    Memory,
 }
 
 /// The output that a node has emitted, kept so that it can be retracted.
@@ -29,6 +32,8 @@ pub(crate) struct Given {
     pub(crate) held: u64,
     /// The maximum number of tuples that the node may hold.
     pub(crate) held_max: u64,
+    /// The maximum of [`Node::bytes`](super::node::Node::bytes).
+    pub(crate) bytes_max: u64,
     /// Whether [`Delta::clears`] may be used to retract all tuples at once.
     pub(crate) may_clear: bool,
 }
@@ -38,6 +43,20 @@ impl Given {
     // so the removed tuples need not be listed.
     fn clears(&self, is_empty: bool) -> bool {
         self.may_clear && self.held > 0 && is_empty
+    }
+
+    fn check_tuples(&self, tuples: u64) -> Result<(), Exploded> {
+        if tuples > self.held_max {
+            return Err(Exploded::Matches);
+        }
+        self.check_bytes(tuples.saturating_mul(TUPLE_BYTES))
+    }
+
+    pub(crate) const fn check_bytes(&self, bytes: u64) -> Result<(), Exploded> {
+        if bytes > self.bytes_max {
+            return Err(Exploded::Memory);
+        }
+        Ok(())
     }
 }
 
@@ -144,16 +163,13 @@ impl Pair {
                 .saturating_sub((out.minus.len() / (width + 1)) as u64),
         };
         let has_room =
-            |out: &Delta| match kept + (out.plus.len() / (width + 1)) as u64 <= given.held_max {
-                true => Ok(()),
-                false => Err(Exploded::Matches),
-            };
+            |out: &Delta| given.check_tuples(kept + (out.plus.len() / (width + 1)) as u64);
         // If every fact matches, the number of new tuples is known without building them. This shortcut matters because
         // a rule that exceeded the match limit is retried whenever the rule set changes.
         let tuples = (change.0.plus.len() / width) as u64;
         let all_fit = self.keys.is_empty() && self.tests.is_empty();
-        if all_fit && tuples.saturating_mul(right.len() as u64) > given.held_max {
-            return Err(Exploded::Matches);
+        if all_fit {
+            given.check_tuples(tuples.saturating_mul(right.len() as u64))?;
         }
         for &fact in &change.1.plus {
             has_time(view)?;
@@ -313,9 +329,13 @@ impl Pair {
         groups: &mut Groups,
         width: usize,
         change: (&Delta, &Delta),
-        grouping: &Grouping,
+        (grouping, given): (&Grouping, &Given),
         table: &Table,
     ) -> Result<(), Exploded> {
+        // Emptied groups are freed only at the end, so a step may need its old memory twice.
+        let old_bytes = groups.memory_bytes();
+        let has_room =
+            |groups: &Groups| given.check_bytes(groups.memory_bytes().saturating_sub(old_bytes));
         let one = |groups: &mut Groups, left: &[Slot], fact: Slot, is_added: bool| {
             let slots = [fact];
             groups.count(left, grouping, view.tuple(&slots), table, is_added);
@@ -360,6 +380,7 @@ impl Pair {
             fitting
                 .iter()
                 .for_each(|tuple| one(groups, tuple, fact, is_added));
+            has_room(groups)?;
         }
         for tuple in change.0.plus.chunks(width.max(1)) {
             has_time(view)?;
@@ -372,6 +393,7 @@ impl Pair {
             if has_one {
                 groups.keep(tuple, takes, true);
             }
+            has_room(groups)?;
         }
         Ok(())
     }

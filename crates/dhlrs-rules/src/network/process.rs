@@ -1,14 +1,12 @@
 //! Evaluates nodes: each consumes the deltas of its inputs, and emits its own delta.
 
-use dhlrs_bag::Value;
 use smallvec::SmallVec;
 
 use super::{
     Network, Slot, Table, View,
     memory::Memory,
-    node::{Delta, NodeId, Op, Side, Slots, State, Values},
-    pairs::Given,
-    plan,
+    node::{Delta, NodeId, Op, Side, Slots, State},
+    pairs::{Exploded, Given},
     rows::Rows,
     window::Window,
 };
@@ -107,9 +105,8 @@ impl Network {
         }
         let node = &mut self.nodes[id as usize];
         node.state = state;
-        let restored = (back.plus.len() / node.width) as u64;
-        node.held += restored;
-        self.held += restored;
+        let held = node.held + (back.plus.len() / node.width) as u64;
+        self.count(id, held);
         self.deliver(id, &back);
     }
 
@@ -171,6 +168,7 @@ impl Network {
         let given = Given {
             held: node.held,
             held_max: self.matches_max,
+            bytes_max: node.bytes.saturating_add(self.room_bytes),
             may_clear: node.may_clear,
         };
         let result = match (&*op, &mut state) {
@@ -227,8 +225,15 @@ impl Network {
             }
             (Op::Group { pair, grouping }, State::Groups(groups)) => {
                 let facts = &self.tables[self.nodes[pair.right as usize].table as usize];
-                pair.group(&view, groups, left_width, (&left, &right), grouping, facts)
-                    .map(|()| groups.changes(&grouping.takes, &mut self.tables[table]))
+                pair.group(
+                    &view,
+                    groups,
+                    left_width,
+                    (&left, &right),
+                    (grouping, &given),
+                    facts,
+                )
+                .map(|()| groups.changes(&grouping.takes, &mut self.tables[table]))
             }
             (Op::Rows(fact), State::Rows(rows)) => {
                 self.shown.insert(id);
@@ -244,48 +249,41 @@ impl Network {
                     rows, values: row, ..
                 },
                 _,
-            ) => {
-                let target = self.nodes[*rows as usize].op.clone();
-                let Op::Rows(fact) = &*target else {
-                    return;
-                };
-                let made = |tuples: &[Slot]| -> Vec<Value> {
-                    let tuples = tuples.chunks(left_width);
-                    tuples
-                        .flat_map(|tuple| plan::row(fact, row, &view.tuple(tuple)))
-                        .collect()
-                };
-                let change = Values {
-                    minus: made(&left.minus),
-                    plus: made(&left.plus),
-                };
+            ) => self.concluded(*rows, row, &left, left_width).map(|change| {
                 let target = &mut self.nodes[*rows as usize];
                 target.values.minus.extend(change.minus);
                 target.values.plus.extend(change.plus);
                 self.queue.insert((target.part, *rows));
-                Ok(Delta::default())
-            }
-            (Op::React { .. }, _) => {
-                self.matches.entry(id).or_default().append(&left);
-                Ok(Delta::default())
-            }
+                Delta::default()
+            }),
+            (Op::React { .. }, _) => Ok(left),
             _ => Ok(Delta::default()),
         };
-        let out = match result {
-            Ok(out) => out,
+        self.nodes[id as usize].state = state;
+        let counted = result.and_then(|out| {
+            let held = if out.clears { 0 } else { given.held };
+            let held = (held + (out.plus.len() / width) as u64)
+                .saturating_sub((out.minus.len() / width) as u64);
+            self.count(id, held);
+            // The `Conclude` nodes have checked the rows of a type.
+            if !matches!(*op, Op::Rows(_)) {
+                given.check_bytes(self.nodes[id as usize].bytes)?;
+            }
+            Ok(out)
+        });
+        match counted {
+            Ok(out) if matches!(*op, Op::React { .. }) => {
+                self.matches.entry(id).or_default().append(&out)
+            }
+            Ok(out) => self.deliver(id, &out),
             Err(why) => {
                 self.exploded.push(why);
-                return self.stop(id);
+                self.stop(id);
+                if matches!(why, Exploded::Memory) {
+                    self.stop_unread(id);
+                }
             }
-        };
-        let node = &mut self.nodes[id as usize];
-        node.state = state;
-        let held = if out.clears { 0 } else { node.held };
-        self.held -= node.held;
-        node.held = (held + (out.plus.len() / width) as u64)
-            .saturating_sub((out.minus.len() / width) as u64);
-        self.held += node.held;
-        self.deliver(id, &out);
+        }
     }
 
     // Passes changed facts only to the nodes that hold a tuple that may match them. Any other node looks the facts up
@@ -371,6 +369,27 @@ impl Network {
                 }
                 waiting.extend(rows.outputs.targets());
             }
+            self.count(id, 0);
+        }
+    }
+
+    /// Frees the partial matches that only stopped nodes read, beginning with the input of the stopped node `id`.
+    fn stop_unread(&mut self, mut id: NodeId) {
+        loop {
+            let Some((input, Side::Left)) = self.nodes[id as usize].op.inputs().next() else {
+                return;
+            };
+            let node = &self.nodes[input as usize];
+            let is_read = node
+                .outputs
+                .targets()
+                .into_iter()
+                .any(|target| !self.is_stopped(target));
+            if is_read || matches!(*node.op, Op::Start | Op::Facts(_) | Op::Rows(_)) {
+                return;
+            }
+            self.stop(input);
+            id = input;
         }
     }
 }

@@ -84,6 +84,13 @@ impl Rows {
         out
     }
 
+    /// Returns the number of matches that support a row.
+    pub(crate) fn supports_of(&self, table: &Table, row: &[Value]) -> u32 {
+        let hash = FixedState::with_seed(0).hash_one(row);
+        let found = self.by_row.find(hash, |slot| table.values(*slot) == row);
+        found.map_or(0, |slot| self.supports[*slot as usize])
+    }
+
     // Updates the support count of a row, and returns the row's table slot.
     fn support(
         &mut self,

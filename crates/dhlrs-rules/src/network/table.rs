@@ -29,7 +29,11 @@ struct Row {
 
 impl Table {
     pub(crate) fn memory_bytes(&self) -> usize {
-        (self.rows.len() - self.free.len()) * (size_of::<Row>() + self.width * size_of::<Value>())
+        (self.rows.len() - self.free.len()) * self.row_bytes()
+    }
+
+    pub(crate) const fn row_bytes(&self) -> usize {
+        size_of::<Row>() + self.width * size_of::<Value>()
     }
 
     pub(crate) fn new(width: usize) -> Self {

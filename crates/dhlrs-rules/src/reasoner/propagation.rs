@@ -115,8 +115,10 @@ impl Reasoner {
             Some(Exploded::Pairs) => HaltReason::Work {
                 pairs_max: PAIRS_MAX,
             },
+            Some(Exploded::Memory) => HaltReason::Memory,
             None => return,
         };
+        self.lacks_memory |= why == HaltReason::Memory;
         for (rule, planned) in self.rules.rules.iter().zip(&mut self.planned.rules) {
             let is_stopped = planned.ends.iter().any(|end| self.network.is_stopped(*end));
             if is_stopped && planned.stopped.is_none() {

@@ -19,6 +19,7 @@ impl Reasoner {
     pub(super) fn take_on(&mut self, planned: Planned) {
         self.planned = planned;
         self.minute = None;
+        self.lacks_memory = false;
         self.network.faults.misfits.get_mut().clear();
         self.types = self
             .rules
