@@ -7,6 +7,7 @@ pub(crate) mod feed_exchange;
 pub(crate) mod lag;
 pub(crate) mod message;
 pub(crate) mod message_parts;
+pub(crate) mod pause;
 pub(crate) mod peer;
 pub(crate) mod peer_control;
 pub(crate) mod peers;

@@ -10,6 +10,7 @@ use crate::set::frontier::FeedTag;
 use crate::sync::control_message::ControlState;
 use crate::sync::message::{FeedRef, Message};
 use crate::sync::message_parts::Partial;
+use crate::sync::pause::adds_data;
 use crate::sync::peer::Peer;
 use crate::sync::peers::Peers;
 use crate::sync::unheard_runs::UnheardRuns;
@@ -64,6 +65,8 @@ pub struct AntiEntropy {
     pub(crate) early: Early,
     /// The most recently used message salt. Incremented for each salted message.
     pub(crate) salt: u64,
+    /// See [`set_paused`](Self::set_paused).
+    pub(crate) is_paused: bool,
 }
 
 impl core::fmt::Debug for AntiEntropy {
@@ -108,6 +111,7 @@ impl AntiEntropy {
             awaits: 0,
             early: Early::default(),
             salt: 0,
+            is_paused: false,
         };
         let feeds: Vec<_> = machine.set.frontier().map(|(feed, _)| feed).collect();
         feeds.iter().for_each(|feed| machine.learn_feed(feed));
@@ -255,9 +259,11 @@ impl AntiEntropy {
                 };
                 // An unknown tag means that the message with the full feed id was lost. The peer will resend that
                 // message.
-                if let Some(feed) = feed {
-                    self.take_run(now, link, feed, prev, bytes, outputs);
+                let Some(feed) = feed else { return };
+                if self.is_paused && adds_data(self.set.store(), &feed, &bytes) {
+                    return self.drop_run(link, FeedRef::Named(feed));
                 }
+                self.take_run(now, link, feed, prev, bytes, outputs);
             }
             Message::Proof(proof) => {
                 let result = self.set.accept_proof(&proof, &*self.verifier);
@@ -299,8 +305,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Remembers the feed of a dropped event batch until the next comparison, so that
-    /// [`has_dropped_events`](Self::has_dropped_events) returns `true` immediately.
+    /// Remembers the feed of a dropped event batch until the next comparison, so that the peer no longer counts as
+    /// in sync, and [`has_dropped_events`](Self::has_dropped_events) returns `true` immediately.
     fn drop_run(&mut self, link: FeedLinkId, feed: FeedRef) {
         if let Some(peer) = self
             .peers

@@ -62,6 +62,7 @@ impl AntiEntropy {
             echo,
             want,
             is_full: self.set.is_full(),
+            is_paused: self.is_paused,
             control: self.control,
             feeds: self.set.compared().count() as u64,
             events: self.set.compared().map(|(_, state)| state.end.seq).sum(),
@@ -117,6 +118,7 @@ impl AntiEntropy {
         {
             peer.outgoing.answered();
         }
+        self.note_pause(link, beacon.is_paused);
         if !self.compares(link, beacon.control, beacon.echo) {
             if beacon.want != Want::Nothing {
                 let answer = self.beacon_of(0, (0, beacon.nonce), Want::Nothing);
@@ -326,6 +328,7 @@ impl AntiEntropy {
         let is_first = known.is_none();
         let mut differs = peer.remove(&feed).unwrap_or_default();
         differs.ahead = None;
+        differs.is_blocked = false;
         let landed = match relation {
             Relation::Same | Relation::Behind if is_exact || is_first => {
                 (differs.probe, differs.clash) = (None, Clash::None);

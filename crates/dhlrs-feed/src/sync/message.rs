@@ -29,6 +29,7 @@ const CONTROL: u8 = 10;
 
 const FLAG_FULL: u8 = 1;
 const FLAG_CONTROL: u8 = 2;
+const FLAG_PAUSED: u8 = 4;
 const FLAG_NAMED: u8 = 1;
 const FLAG_PREV: u8 = 2;
 
@@ -55,6 +56,8 @@ pub(crate) struct Beacon {
     pub(crate) echo: u64,
     pub(crate) want: Want,
     pub(crate) is_full: bool,
+    /// See [`AntiEntropy::set_paused`](crate::AntiEntropy::set_paused).
+    pub(crate) is_paused: bool,
     /// The state of the control log; `None` in a store without a root key.
     pub(crate) control: Option<ControlState>,
     pub(crate) feeds: u64,
@@ -178,7 +181,7 @@ impl Message {
                 entries,
             } => {
                 bytes.push(FRONTIER);
-                put_standing(*is_full, control.as_ref(), &mut bytes);
+                put_standing(flag(*is_full, FLAG_FULL), control.as_ref(), &mut bytes);
                 put_varint(&mut bytes, *echo);
                 put_varint(&mut bytes, *salt);
                 put_entries(entries, &mut bytes);
@@ -268,9 +271,9 @@ impl Message {
         Ok(match from.byte()? {
             BEACON => Self::Beacon(Beacon::take(from)?),
             FRONTIER => {
-                let (is_full, control) = take_standing(from)?;
+                let (flags, control) = take_standing(from)?;
                 Self::Frontier {
-                    is_full,
+                    is_full: flags & FLAG_FULL != 0,
                     control,
                     echo: from.varint()?,
                     salt: from.varint()?,
@@ -338,7 +341,8 @@ impl Message {
 impl Beacon {
     fn put(&self, bytes: &mut Vec<u8>) {
         bytes.extend([BEACON, VERSION]);
-        put_standing(self.is_full, self.control.as_ref(), bytes);
+        let flags = flag(self.is_full, FLAG_FULL) | flag(self.is_paused, FLAG_PAUSED);
+        put_standing(flags, self.control.as_ref(), bytes);
         bytes.extend(self.store);
         put_varint(bytes, self.nonce);
         put_varint(bytes, self.echo);
@@ -366,9 +370,10 @@ impl Beacon {
         if from.byte()? != VERSION {
             return Err(from.malformed());
         }
-        let (is_full, control) = take_standing(from)?;
+        let (flags, control) = take_standing(from)?;
         let beacon = Self {
-            is_full,
+            is_full: flags & FLAG_FULL != 0,
+            is_paused: flags & FLAG_PAUSED != 0,
             control,
             store: from.array()?,
             nonce: from.varint()?,
@@ -401,23 +406,25 @@ impl Beacon {
     }
 }
 
-/// Writes whether the replica has reached its feed limit, and the state of its control log.
-fn put_standing(is_full: bool, control: Option<&ControlState>, bytes: &mut Vec<u8>) {
-    let full = if is_full { FLAG_FULL } else { 0 };
-    let rooted = if control.is_some() { FLAG_CONTROL } else { 0 };
-    bytes.push(full | rooted);
+const fn flag(is_set: bool, bit: u8) -> u8 {
+    if is_set { bit } else { 0 }
+}
+
+/// Writes the flags of a replica, and the state of its control log.
+fn put_standing(flags: u8, control: Option<&ControlState>, bytes: &mut Vec<u8>) {
+    bytes.push(flags | flag(control.is_some(), FLAG_CONTROL));
     if let Some(control) = control {
         control.put(bytes);
     }
 }
 
-fn take_standing(from: &mut Cursor<'_>) -> Result<(bool, Option<ControlState>), RunError> {
+fn take_standing(from: &mut Cursor<'_>) -> Result<(u8, Option<ControlState>), RunError> {
     let flags = from.byte()?;
     let control = match flags & FLAG_CONTROL {
         0 => None,
         _ => Some(ControlState::take(from)?),
     };
-    Ok((flags & FLAG_FULL != 0, control))
+    Ok((flags, control))
 }
 
 fn put_entries(entries: &[Entry], bytes: &mut Vec<u8>) {

@@ -63,6 +63,8 @@ pub(crate) struct Difference {
     /// The send state of the first event batch that differs from the peer's branch. The peer needs that batch to prove
     /// the fork.
     pub(crate) clash: Clash,
+    /// Whether the peer is paused, and would drop the next event batch.
+    pub(crate) is_blocked: bool,
     /// The last sequence number and the size in bytes of each event batch in flight.
     pub(crate) flight: VecDeque<(u64, usize)>,
 }
@@ -119,7 +121,7 @@ impl Difference {
     }
 
     pub(crate) fn wants_run(&self, head: u64) -> bool {
-        self.sent < head && self.probe.is_none() && self.clash != Clash::Sent
+        self.sent < head && !self.is_blocked && self.probe.is_none() && self.clash != Clash::Sent
     }
 }
 
@@ -131,6 +133,8 @@ pub(crate) struct Peer {
     /// `differences`.
     pub(crate) is_known: bool,
     pub(crate) is_full: bool,
+    /// Whether the peer has reported that it accepts only event batches that add no data.
+    pub(crate) is_paused: bool,
     pub(crate) control: PeerControl,
     pub(crate) differences: BTreeMap<FeedId, Difference>,
     /// Feeds that the peer has and this replica does not know.
@@ -184,6 +188,7 @@ impl Peer {
             },
             is_known: false,
             is_full: false,
+            is_paused: false,
             control: PeerControl::default(),
             differences: BTreeMap::new(),
             expected: BTreeSet::new(),

@@ -4,6 +4,7 @@ use dhlrs_clock::Time;
 
 use crate::sync::anti_entropy::Reading;
 use crate::sync::message::{FeedRef, Message};
+use crate::sync::pause::adds_data;
 use crate::sync::peer::{Clash, ProofState};
 use crate::{AntiEntropy, FeedEnd, FeedId, FeedLinkId, FeedOutput, ReadTicket};
 
@@ -169,6 +170,11 @@ impl AntiEntropy {
         if differs.sent != after.seq || prev != Some(after.id) {
             self.enqueue(link, feed);
             return;
+        }
+        if peer.is_paused && adds_data(self.set.store(), &feed, &bytes) {
+            differs.is_blocked = true;
+            // The peer must know that it is not in sync.
+            return self.owe(now, link, feed);
         }
         if differs.clash == Clash::Due {
             differs.clash = Clash::Sent;

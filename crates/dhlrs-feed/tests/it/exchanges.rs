@@ -41,6 +41,62 @@ fn equal_replicas_say_where_they_are_and_are_silent() {
     assert_eq!(network.links[link].messages, 11);
 }
 
+fn pause(network: &mut Network, replica: usize, is_paused: bool) {
+    let (now, mut outputs) = (network.time(), Vec::new());
+    network.replicas[replica]
+        .machine
+        .set_paused(now, is_paused, &mut outputs);
+    for input in network.carry_out(replica, outputs) {
+        network.give(replica, input);
+    }
+}
+
+#[test]
+fn a_paused_replica_sends_but_costs_little_traffic_and_catches_up_within_seconds() {
+    for message_bytes_max in [256, 65_536] {
+        let mut network = Network::of(1, 2);
+        let link = network.link(0, 1);
+        network.links[link].options.message_bytes_max = message_bytes_max;
+        network.up(link);
+        network.settle(10_000);
+        pause(&mut network, 1, true);
+        sets(&mut network, 0, 5_000);
+        sets(&mut network, 1, 10);
+        network.pass(60_000);
+        assert_eq!(network.replicas[0].seen.len(), 10);
+        assert!(network.replicas[1].seen.is_empty());
+        assert!(
+            network
+                .replicas
+                .iter()
+                .all(|replica| !replica.machine.is_whole())
+        );
+
+        let before = network.links[link].bytes[0];
+        network.pass(3_600_000);
+        let bytes = network.links[link].bytes[0] - before;
+        assert!(bytes < 40_000, "{bytes} bytes in an hour");
+
+        pause(&mut network, 1, false);
+        network.pass(3_000);
+        assert!(!network.replicas[1].seen.is_empty());
+        network.settle(100_000);
+        network.check_equal();
+    }
+}
+
+#[test]
+fn a_paused_replica_learns_at_once_that_a_peer_holds_events_back() {
+    let mut network = Network::of(1, 2);
+    pause(&mut network, 1, true);
+    let link = network.link(0, 1);
+    network.up(link);
+    network.settle(10_000);
+    sets(&mut network, 0, 1);
+    network.pass(100);
+    assert!(!network.replicas[1].machine.has_all_of_a_peer());
+}
+
 #[test]
 fn ends_that_never_meet_are_equal_through_the_middle_and_each_run_goes_over_a_link_once() {
     let mut network = Network::of(2, 3);
