@@ -34,7 +34,7 @@ use crate::port::{Input, Output, Turn};
 use crate::replication::Replication;
 use crate::requests::{Requests, Router};
 use crate::stores::Stores;
-use crate::stores::budget::{MemoryLimit, MemoryReport};
+use crate::stores::budget::MemoryReport;
 
 /// One whole process as a state machine without IO.
 ///
@@ -270,9 +270,9 @@ impl Engine {
         self.peers.set_other_member_key(key);
     }
 
-    /// Limits the memory of all stores. Call it before the first input.
-    pub const fn limit_memory(&mut self, limit: MemoryLimit) {
-        self.stores.limit_memory(limit);
+    /// Sets or changes the limit for the memory of all stores. A running engine needs a tick afterwards.
+    pub fn limit_memory(&mut self, bytes: u64) {
+        self.stores.limit_memory(bytes);
     }
 
     /// Estimates the memory of all stores.

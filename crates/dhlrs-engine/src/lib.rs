@@ -75,4 +75,4 @@ pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
 pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
 
 pub use access::AccessList;
-pub use stores::budget::{MemoryLimit, MemoryReport};
+pub use stores::budget::MemoryReport;

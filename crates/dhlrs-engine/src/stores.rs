@@ -13,7 +13,7 @@ use dhlrs_store::{Input, Output, Turn};
 use dhlrs_store::{MemoryPressure, Recovered, Role, Store, StrongOutput};
 use dhlrs_wire::Problem;
 
-use budget::{Budget, MemoryLimit, MemoryReport};
+use budget::{Budget, MemoryReport};
 use shards::ShardNotes;
 use table::Table;
 
@@ -60,8 +60,9 @@ impl Stores {
         self.is_catalog_stale = true;
     }
 
-    pub(crate) const fn limit_memory(&mut self, limit: MemoryLimit) {
-        self.budget.limit = Some(limit);
+    pub(crate) fn limit_memory(&mut self, bytes: u64) {
+        self.budget.set_limit(bytes, &mut self.table);
+        self.balance_memory();
     }
 
     pub(crate) fn memory(&self) -> MemoryReport {
@@ -161,7 +162,7 @@ impl Stores {
         let Some(row) = self.table.row_mut(name) else {
             return;
         };
-        row.store.set_memory(self.budget.state);
+        self.budget.inform(row);
         let (mut inputs, mut outputs) = (inputs.into_iter(), Vec::new());
         while let Some(input) = inputs.next() {
             let turn = if inputs.len() > 0 {
@@ -180,16 +181,16 @@ impl Stores {
     fn balance_memory(&mut self) {
         let before = self.budget.state;
         self.budget.balance(&mut self.table);
-        if self.budget.state != before {
-            for (name, _) in self
-                .table
-                .iter()
-                .filter(|(_, store)| store.role().is_some())
-            {
-                self.outputs.push_back((
-                    name.clone(),
-                    Output::Strong(StrongOutput::Memory(self.budget.state)),
-                ));
+        if self.budget.state == before {
+            return;
+        }
+        // A replica may have to resume its intake without an input.
+        for row in self.table.rows_mut() {
+            self.budget.inform(row);
+            if row.store.role().is_some() {
+                let output = Output::Strong(StrongOutput::Memory(self.budget.state));
+                self.outputs
+                    .push_back((row.store.address().store().clone(), output));
             }
         }
     }

@@ -12,6 +12,7 @@ pub(crate) mod joined;
 pub(crate) mod kept_options;
 pub(crate) mod lines_by_key;
 mod members;
+pub(crate) mod memory;
 mod notes;
 pub(crate) mod old_copies;
 mod removals;

@@ -112,10 +112,8 @@ pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 pub use clock::wall_time;
 pub use config::identity::Identity;
 #[doc(hidden)]
-pub use config::memory::{default_memory_limit, resident_bytes};
+pub use config::memory::{MemoryLimit, resident_bytes};
 pub use config::store_options::StoreOptions;
-#[doc(hidden)]
-pub use dhlrs_engine::MemoryLimit;
 #[doc(hidden)]
 pub use dhlrs_link::VERSION as PROTOCOL_VERSION;
 pub use dhlrs_rules::FunctionOptions;

@@ -170,8 +170,8 @@ pub struct ServeArgs {
     pub links_max: Option<u32>,
     /// Limits the memory of all stores, e.g. 512MiB; at the limit, writes that add data are refused
     ///
-    /// The process needs up to twice this size, plus 64MiB. The default fits the limit of its cgroup or of `ulimit -v`.
-    /// Without such a limit, the node only warns when its stores need 40 % of the machine's memory.
+    /// The process needs up to twice this size, plus 64MiB. On Linux, the default is about half of the lowest bound that
+    /// the machine, its cgroup and `ulimit` give.
     #[arg(long, value_name = "SIZE", value_parser = parse_memory)]
     pub memory_max: Option<u64>,
     /// Joins another node, using an invitation from `dhlrs invite`

@@ -11,36 +11,27 @@ use dhlrs_wire::{Problem, ProblemKind};
 
 use super::table::{Row, Table};
 
-/// Data needs 1/N of its size in addition, for windows, logs and checkpoints.
+/// Data needs 1/N of its size in addition, for windows, logs and checkpoints. Rules and compactions may use this
+/// headroom, so that they keep working in a full process.
 const HEADROOM_SHARE: u64 = 8;
 /// A smaller Raft log would cause a checkpoint after every few writes.
 const LOG_BYTES_MIN: u64 = 1 << 20;
-
-/// A limit for the memory of all stores, in bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemoryLimit {
-    /// The user has chosen the limit.
-    Explicit(u64),
-    /// The limit follows from that of the process. A replica that cannot compact ignores it.
-    Derived(u64),
-    /// The limit only causes a problem in the status.
-    Advisory(u64),
-}
 
 /// The memory of a process.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryReport {
     /// The data of all stores, with its headroom. The limit applies to this number.
     pub needed_bytes: u64,
-    /// `None`: there is no limit.
-    pub limit: Option<MemoryLimit>,
+    /// The limit. `None`: there is none.
+    pub bytes_max: Option<u64>,
     /// The memory of each store, by name.
     pub stores: BTreeMap<String, Footprint>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Budget {
-    pub(super) limit: Option<MemoryLimit>,
+    /// `None`: there is no limit.
+    bytes_max: Option<u64>,
     pub(super) strong_stores: u64,
     pub(super) state: MemoryState,
     /// The data of all stores, with their reserves.
@@ -49,23 +40,27 @@ pub(super) struct Budget {
     window_bytes: u64,
 }
 
-impl MemoryLimit {
-    /// The size of the limit.
-    #[must_use]
-    pub const fn bytes(self) -> u64 {
-        let (Self::Explicit(bytes) | Self::Derived(bytes) | Self::Advisory(bytes)) = self;
-        bytes
-    }
-
-    const fn is_enforced(self) -> bool {
-        !matches!(self, Self::Advisory(_))
-    }
-}
-
 impl Budget {
+    pub(super) fn set_limit(&mut self, bytes: u64, table: &mut Table) {
+        if self.bytes_max.replace(bytes).is_none() {
+            table.rows_mut().for_each(|row| self.count(row));
+        }
+    }
+
+    /// Tells a store the state of the memory, before its inputs.
+    pub(super) fn inform(&self, row: &mut Row) {
+        let others_bytes = self.data_bytes - with_reserve(&row.counted);
+        row.store.set_memory(MemoryState {
+            store_bytes_max: self
+                .bytes_max
+                .map(|bytes| bytes.saturating_sub(others_bytes)),
+            ..self.state
+        });
+    }
+
     /// Measures a store after its inputs.
     pub(super) fn count(&mut self, row: &mut Row) {
-        if self.limit.is_none() {
+        if self.bytes_max.is_none() {
             return;
         }
         let old = std::mem::replace(&mut row.counted, row.store.footprint());
@@ -75,22 +70,20 @@ impl Budget {
 
     /// Updates the state, and shrinks windows that exceed their share.
     pub(super) fn balance(&mut self, table: &mut Table) {
-        let Some(limit) = self.limit else { return };
+        let Some(bytes_max) = self.bytes_max else {
+            return;
+        };
         let data_bytes = self.data_bytes;
-        let low_bytes = limit.bytes() / 5 * 4;
-        let is_enforced = limit.is_enforced();
-        self.state.is_explicit = matches!(limit, MemoryLimit::Explicit(_));
+        let low_bytes = bytes_max / 5 * 4;
+        self.state.is_exhausted = data_bytes >= bytes_max;
         self.state.pressure = match with_headroom(data_bytes) {
-            needed if needed >= limit.bytes() && is_enforced => MemoryPressure::Full,
+            needed if needed >= bytes_max => MemoryPressure::Full,
             needed if needed >= low_bytes => MemoryPressure::Low,
             _ => MemoryPressure::Normal,
         };
-        if !is_enforced {
-            return;
-        }
         let mut spare_bytes = low_bytes
             .saturating_sub(data_bytes)
-            .max(data_bytes.min(limit.bytes()) / HEADROOM_SHARE);
+            .max(data_bytes.min(bytes_max) / HEADROOM_SHARE);
         if let Some(share) = (spare_bytes / 2).checked_div(self.strong_stores) {
             spare_bytes /= 2;
             // Rounded, so that the state rarely changes.
@@ -102,34 +95,28 @@ impl Budget {
         }
     }
 
-    /// Returns the memory that neither data nor windows use. `None`: no limit is enforced.
+    /// Returns the memory that neither data nor windows use. `None`: there is no limit.
     pub(super) fn spare_bytes(&self) -> Option<u64> {
-        let limit = self.limit.filter(|limit| limit.is_enforced())?;
         Some(
-            limit
-                .bytes()
+            self.bytes_max?
                 .saturating_sub(self.data_bytes + self.window_bytes),
         )
     }
 
     pub(super) fn problem(&self, table: &Table) -> Option<Problem> {
-        let (kind, consequence) = match (self.state.pressure, self.limit?) {
-            (MemoryPressure::Normal, _) => return None,
-            (_, MemoryLimit::Advisory(_)) => (
-                ProblemKind::MemoryLow,
-                "that this machine can spare, and no limit is enforced without --memory-max",
-            ),
-            (MemoryPressure::Low, _) => (ProblemKind::MemoryLow, "that they may use"),
-            (MemoryPressure::Full, _) => (
+        let (kind, consequence) = match self.state.pressure {
+            MemoryPressure::Normal => return None,
+            MemoryPressure::Low => (ProblemKind::MemoryLow, "that they may use"),
+            MemoryPressure::Full => (
                 ProblemKind::MemoryFull,
-                "that they may use, so writes that add data are refused",
+                "that they may use, so writes that add data are refused, and those of other replicas wait",
             ),
         };
         let (largest, store) = table
             .iter()
             .max_by_key(|(_, store)| with_reserve(&store.footprint()))?;
         let remark = store.memory_remark();
-        let [needed, limit] = [with_headroom(self.data_bytes), self.limit?.bytes()].map(mebibytes);
+        let [needed, limit] = [with_headroom(self.data_bytes), self.bytes_max?].map(mebibytes);
         Some(Problem::new(
             kind,
             format!(
@@ -140,7 +127,7 @@ impl Budget {
 
     pub(super) fn report(&self, table: &Table) -> MemoryReport {
         let mut report = MemoryReport {
-            limit: self.limit,
+            bytes_max: self.bytes_max,
             ..MemoryReport::default()
         };
         report.stores.extend(

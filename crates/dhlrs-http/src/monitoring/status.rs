@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::{Names, feeds_value, status_value, store_value};
-use dhlrs_node::{Error, MemoryLimit, NodeHandle, StoreHandle};
+use dhlrs_node::{Error, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::status_view::STATUS;
@@ -135,8 +135,8 @@ async fn add_memory(node: &NodeHandle, document: &mut Json) {
     let memory = node.memory().await.unwrap_or_default();
     document["memory"] = json!({
         "needed_bytes": memory.needed_bytes,
-        "max_bytes": memory.limit.map(MemoryLimit::bytes),
-        "is_enforced": matches!(memory.limit, Some(MemoryLimit::Explicit(_) | MemoryLimit::Derived(_))),
+        "max_bytes": memory.bytes_max,
+        "is_enforced": memory.bytes_max.is_some(),
         "resident_bytes": dhlrs_node::resident_bytes(),
     });
     for row in rows_of(document, "stores") {

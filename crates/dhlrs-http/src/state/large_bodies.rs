@@ -1,6 +1,6 @@
 //! Under a memory limit, large documents take turns: on its way to the store, a document needs many times its size.
 
-use dhlrs_node::{MemoryLimit, NodeHandle};
+use dhlrs_node::NodeHandle;
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 
 /// A smaller body never waits.
@@ -33,10 +33,7 @@ impl LargeBodies {
 }
 
 async fn permits(node: &NodeHandle) -> Option<(Semaphore, u32)> {
-    let (MemoryLimit::Explicit(bytes) | MemoryLimit::Derived(bytes)) = node.memory().await?.limit?
-    else {
-        return None;
-    };
+    let bytes = node.memory().await?.bytes_max?;
     let kib = (bytes / LIMIT_SHARE / 1024).clamp(1, 1 << 20) as u32;
     Some((Semaphore::new(kib as usize), kib))
 }

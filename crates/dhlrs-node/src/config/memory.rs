@@ -1,9 +1,9 @@
 //! The memory that Linux allows this process, and the default limit that follows from it.
 
+use std::cell::Cell;
 use std::fs::read_to_string;
+use std::io::ErrorKind;
 use std::path::Path;
-
-use dhlrs_engine::MemoryLimit;
 
 /// The resident memory of a busy node without data.
 const EMPTY_BYTES: u64 = 64 << 20;
@@ -13,12 +13,41 @@ const MAPPED_BYTES: u64 = 64 << 20;
 const STACK_BYTES: u64 = 2 << 20;
 const DEFAULT_BYTES_MIN: u64 = 8 << 20;
 
-/// Returns half of the memory that the process has for data. The other half is for requests in flight, snapshots and the
-/// allocator. `None`: the system does not report its memory.
-#[must_use]
-pub fn default_memory_limit() -> Option<MemoryLimit> {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    default_limit(|path| read_to_string(path).ok(), cores as u64)
+/// The limit for the memory of all stores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemoryLimit {
+    /// This many bytes.
+    Fixed(u64),
+    /// Half of the memory that the system allows the process for data. The other half is for requests in flight,
+    /// snapshots and the allocator.
+    System,
+}
+
+impl MemoryLimit {
+    /// Returns the current size of the limit. `None`: the system does not report its memory at present.
+    #[must_use]
+    pub fn bytes(self) -> Option<u64> {
+        if let Self::Fixed(bytes) = self {
+            return Some(bytes);
+        }
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        // A lack of file descriptors or of memory must not hide the lowest bound.
+        let has_failed = Cell::new(false);
+        let read = |path: &Path| {
+            let text = read_to_string(path);
+            let is_lasting = |kind| {
+                matches!(
+                    kind,
+                    ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::PermissionDenied
+                )
+            };
+            if text.as_ref().is_err_and(|error| !is_lasting(error.kind())) {
+                has_failed.set(true);
+            }
+            text.ok()
+        };
+        default_limit(read, cores as u64).filter(|_| !has_failed.get())
+    }
 }
 
 /// Returns the resident memory of this process. `None`: the system is not Linux.
@@ -27,7 +56,7 @@ pub fn resident_bytes() -> Option<u64> {
     Some(number_after(&read_to_string("/proc/self/status").ok()?, "VmRSS:")? << 10)
 }
 
-fn default_limit(read: impl Fn(&Path) -> Option<String>, cores: u64) -> Option<MemoryLimit> {
+fn default_limit(read: impl Fn(&Path) -> Option<String>, cores: u64) -> Option<u64> {
     let text = |path: &str| read(Path::new(path)).unwrap_or_default();
     // A sandbox may hide this file.
     let machine = number_after(&text("/proc/meminfo"), "MemTotal:").map(|kib| kib << 10);
@@ -41,37 +70,35 @@ fn default_limit(read: impl Fn(&Path) -> Option<String>, cores: u64) -> Option<M
         .map(|bytes| bytes.saturating_sub(program_bytes + MAPPED_BYTES + cores * STACK_BYTES));
     let groups = text("/proc/self/cgroup");
     let of_groups = groups.lines().filter_map(|line| group_limit(line, &read));
-    let share = |bytes: u64| (bytes.saturating_sub(EMPTY_BYTES) / 2).max(DEFAULT_BYTES_MIN);
     // Version 1 of cgroups spells "unlimited" as a huge number.
-    match of_process
-        .chain(of_groups)
-        .min()
-        .filter(|bytes| *bytes < machine.unwrap_or(1 << 60))
-    {
-        Some(bytes) => Some(MemoryLimit::Derived(share(bytes))),
-        None => machine.map(share).map(MemoryLimit::Advisory),
-    }
+    let bounds = of_process.chain(of_groups).chain(machine);
+    let lowest = bounds.filter(|bytes| *bytes < 1 << 60).min()?;
+    Some((lowest.saturating_sub(EMPTY_BYTES) / 2).max(DEFAULT_BYTES_MIN))
 }
 
 /// Returns the lowest limit of a cgroup and its ancestors. A container may have its own cgroup mounted as the root.
 fn group_limit(line: &str, read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-    let (mount, file) = match controllers {
-        "" => ("/sys/fs/cgroup", "memory.max"),
-        _ if controllers.split(',').any(|name| name == "memory") => {
-            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
-        }
+    // Each file, with the text before its number.
+    let (mount, files) = match controllers {
+        // Above `memory.high`, which is `MemoryHigh` of systemd, the process is throttled.
+        "" => ("/sys/fs/cgroup", [("memory.max", ""), ("memory.high", "")]),
+        // Only the statistics show the limit of an ancestor that is not mounted.
+        _ if controllers.split(',').any(|name| name == "memory") => (
+            "/sys/fs/cgroup/memory",
+            [
+                ("memory.limit_in_bytes", ""),
+                ("memory.stat", "hierarchical_memory_limit"),
+            ],
+        ),
         _ => return None,
     };
-    Path::new(group)
-        .ancestors()
-        .filter_map(|group| {
-            read(&Path::new(mount).join(group).join(file))?
-                .trim()
-                .parse()
-                .ok()
+    let limits = Path::new(group).ancestors().flat_map(|group| {
+        files.map(|(file, name)| {
+            number_after(&read(&Path::new(mount).join(group).join(file))?, name)
         })
-        .min()
+    });
+    limits.flatten().min()
 }
 
 fn number_after(text: &str, name: &str) -> Option<u64> {
@@ -88,10 +115,10 @@ mod tests {
     use super::*;
 
     const GIB: &str = "1073741824\n";
-    const HALF: MemoryLimit = MemoryLimit::Derived(480 << 20);
+    const HALF: u64 = 480 << 20;
 
     /// The limit on a machine with 4 GiB and these files.
-    fn limit(files: &[(&str, &str)]) -> MemoryLimit {
+    fn limit(files: &[(&str, &str)]) -> u64 {
         let files = [files, &[("/proc/meminfo", "MemTotal:   4194304 kB\n")]].concat();
         let read = |path: &Path| {
             Some(
@@ -121,6 +148,24 @@ mod tests {
     }
 
     #[test]
+    fn throttling_and_the_limit_of_a_hidden_parent_count() {
+        let throttled = [
+            ("/proc/self/cgroup", "0::/\n"),
+            ("/sys/fs/cgroup/memory.max", "2147483648\n"),
+            ("/sys/fs/cgroup/memory.high", GIB),
+        ];
+        assert_eq!(limit(&throttled), HALF);
+        let child = [
+            ("/proc/self/cgroup", "4:memory:/\n"),
+            (
+                "/sys/fs/cgroup/memory/memory.stat",
+                "rss 4096\nhierarchical_memory_limit 1073741824\n",
+            ),
+        ];
+        assert_eq!(limit(&child), HALF);
+    }
+
+    #[test]
     fn code_and_stacks_take_their_part_of_the_address_space() {
         let limits = "Max data size   unlimited   unlimited   bytes\nMax address space   1073741824   unlimited   bytes\n";
         assert_eq!(
@@ -128,12 +173,12 @@ mod tests {
                 ("/proc/self/limits", limits),
                 ("/proc/self/status", "VmExe:\t16384 kB\n")
             ]),
-            MemoryLimit::Derived(430 << 20)
+            430 << 20
         );
     }
 
     #[test]
-    fn without_a_limit_the_default_only_warns() {
+    fn without_another_bound_the_machine_counts() {
         let unlimited = [
             ("/proc/self/cgroup", "4:memory:/\n"),
             (
@@ -141,6 +186,6 @@ mod tests {
                 "9223372036854771712\n",
             ),
         ];
-        assert_eq!(limit(&unlimited), MemoryLimit::Advisory(2016 << 20));
+        assert_eq!(limit(&unlimited), 2016 << 20);
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use dhlrs_bag::Content;
-use dhlrs_engine::{MemoryLimit, Relaying};
+use dhlrs_engine::Relaying;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
@@ -17,6 +17,7 @@ use dhlrs_transport::Transport;
 
 use crate::api::node_handle::NodeHandle;
 use crate::config::identity::Identity;
+use crate::config::memory::MemoryLimit;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::spool::vfs_for_logs;
 use crate::disk::{Disks, VfsDisks};
@@ -308,7 +309,7 @@ impl NodeBuilder {
     /// are refused as `StoreFull`, until data is removed. The process also needs memory for requests in flight, so choose
     /// about half of what it may use.
     pub fn memory_max(self, bytes: u64) -> Self {
-        self.memory_limit(Some(MemoryLimit::Explicit(bytes)))
+        self.memory_limit(Some(MemoryLimit::Fixed(bytes)))
     }
 
     /// Like [`memory_max`](Self::memory_max), also for the defaults of the program.

@@ -22,6 +22,7 @@ use crate::admin::attributions::collect_attributions;
 use crate::admin::history::tend_history;
 use crate::admin::joined::Joined;
 use crate::admin::kept_options::KeptOptions;
+use crate::admin::memory::follow_system_memory;
 use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
@@ -29,6 +30,7 @@ use crate::api::attachments::fetcher::Fetcher;
 use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
 use crate::config::identity::Identity;
+use crate::config::memory::MemoryLimit;
 use crate::config::store_options::StoreOptions;
 use crate::disk::blobs::BlobDisk;
 use crate::disk::usage::DiskUsage;
@@ -170,6 +172,12 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             OldCopies::hand_over(stores.node.clone(), &dir)
                 .await?
                 .follow(),
+        );
+    }
+    if builder.memory_limit == Some(MemoryLimit::System) {
+        outside.task(
+            "the reader of the memory limit",
+            follow_system_memory(ends.shared.clone()),
         );
     }
     spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
@@ -617,8 +625,8 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     if let Some(links) = builder.links_max {
         engine.limit_links(links);
     }
-    if let Some(limit) = builder.memory_limit {
-        engine.limit_memory(limit);
+    if let Some(bytes) = builder.memory_limit.and_then(MemoryLimit::bytes) {
+        engine.limit_memory(bytes);
     }
     Ok(engine)
 }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use dhlrs_bag::Edit;
-use dhlrs_node::{Identity, MemoryLimit, Node, NodeHandle, StoreHandle, StoreOptions};
+use dhlrs_feed::Capability;
+use dhlrs_node::{Identity, Node, NodeHandle, StoreHandle, StoreOptions};
 use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_trigger::Flow;
@@ -42,6 +43,10 @@ async fn problems(node: &Node) -> Vec<&'static str> {
 
 async fn until_problem(node: &Node, kind: &str) {
     until_async(kind, || async { problems(node).await.contains(&kind) }).await;
+}
+
+async fn until_value(store: &StoreHandle, path: &str) {
+    until_async(path, || async { value(store, path).await.is_some() }).await;
 }
 
 #[tokio::test]
@@ -121,13 +126,8 @@ async fn overwrites_shrink_only_their_own_window_and_raise_no_problem() {
 async fn a_store_that_is_above_the_limit_opens_whole() {
     let mesh = Mesh::default();
     let disk = MemoryVfs::new();
-    let node = start(
-        mesh.durable("a", &disk)
-            .memory_limit(Some(MemoryLimit::Advisory(LIMIT))),
-    )
-    .await;
+    let node = start(mesh.durable("a", &disk)).await;
     assert_eq!(fill(&store(&node, "a")).await, None);
-    assert_eq!(problems(&node).await, ["memory_low"]);
     node.shutdown().await;
     let node = start(mesh.durable("a", &disk).memory_max(LIMIT)).await;
     assert_eq!(problems(&node).await, ["memory_full"]);
@@ -135,6 +135,8 @@ async fn a_store_that_is_above_the_limit_opens_whole() {
         value(&store(&node, "a"), "docs.d99").await,
         Some(document(99).into())
     );
+    store(&node, "a").remove("docs").await.unwrap();
+    assert!(problems(&node).await.is_empty());
 }
 
 #[tokio::test]
@@ -163,11 +165,14 @@ async fn a_forward_waits_for_room_and_skips_nothing() {
     }
 }
 
-#[tokio::test]
-async fn refused_writes_of_rules_and_triggers_are_problems() {
+#[tokio::test(start_paused = true)]
+async fn a_write_of_a_rule_waits_for_room_that_another_rule_may_make() {
     let rules = r#"
         fact Door(open: bool, alarm) at "main/doors.*"
         rule "alarm" when d: Door(open == true) then set d.alarm = "on"
+        fact Clean(now_please: bool) at "main/clean"
+        fact Document() at "main/docs.*"
+        rule "clean" when Clean(now_please == true) d: Document() then remove d
     "#;
     let node = start(
         Mesh::default()
@@ -178,6 +183,7 @@ async fn refused_writes_of_rules_and_triggers_are_problems() {
     .await;
     let main = store(&node, "a");
     main.set("doors.front.open", false).await.unwrap();
+    main.set("clean.now_please", false).await.unwrap();
     let subscribed = main.on("doors.*.open", |_, then| {
         then.emit_here(Edit::set("seen".parse().unwrap(), 1));
         Flow::Continue
@@ -187,26 +193,279 @@ async fn refused_writes_of_rules_and_triggers_are_problems() {
     main.set("doors.front.open", true).await.unwrap();
     until_problem(&node, "trigger_refused").await;
     until_problem(&node, "rules_degraded").await;
+    assert_eq!(value(&main, "doors.front.alarm").await, None);
+
+    main.set("clean.now_please", true).await.unwrap();
+    until_value(&main, "doors.front.alarm").await;
+    until_async("the end of the problem", || async {
+        problems(&node).await == ["trigger_refused"]
+    })
+    .await;
+}
+
+const PAIRS: &str = r#"
+    fact Member(club) at "main/members.{id}"
+    fact Pair(a, b)
+    fact Club(name)
+    rule "pairs" when x: Member() y: Member(club == x.club) then emit Pair(a: x.id, b: y.id)
+    rule "clubs" when x: Member() then emit Club(name: x.club)
+"#;
+
+async fn add_members(main: &StoreHandle, numbers: std::ops::Range<u64>) {
+    let edits = numbers.map(|number| {
+        Edit::set(format!("members.m{number}.club").parse().unwrap(), "chess").into()
+    });
+    main.transaction(edits.collect()).await.unwrap();
+}
+
+async fn until_conclusions(node: &Node, fact: &str, count: u64) {
+    let rules = node.store("rules").await.unwrap();
+    until_async(fact, || async {
+        let (tree, _) = rules.published().unwrap();
+        tree.root().child(fact).map(|bag| bag.len()) == Some(count)
+    })
+    .await;
 }
 
 #[tokio::test]
-async fn a_replica_without_a_root_key_obeys_only_an_explicit_limit_and_takes_all_events_of_peers() {
-    let mesh = Mesh::default();
-    let replica = |name| mesh.node(name).store(StoreOptions::replicated("main"));
-    let strict = start(replica("strict").memory_max(LIMIT)).await;
-    let lenient = join(
-        replica("lenient").memory_limit(Some(MemoryLimit::Derived(LIMIT))),
-        &["strict"],
+async fn a_rule_that_does_not_fit_stops_alone_also_after_a_restart_until_the_data_shrinks() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let club = || {
+        mesh.durable("a", &disk)
+            .store(StoreOptions::rules("rules", PAIRS))
+            .memory_max(LIMIT)
+    };
+    let node = start(club()).await;
+    add_members(&store(&node, "a"), 0..5).await;
+    until_conclusions(&node, "Pair", 25).await;
+    add_members(&store(&node, "a"), 5..60).await;
+    until_problem(&node, "rule_stopped").await;
+    assert_eq!(problems(&node).await, ["rule_stopped"]);
+    node.shutdown().await;
+
+    let node = start(club()).await;
+    let main = store(&node, "a");
+    main.set("members.m0.club", "go").await.unwrap();
+    until_conclusions(&node, "Club", 2).await;
+    until_conclusions(&node, "Pair", 25).await;
+    assert_eq!(problems(&node).await, ["rule_stopped"]);
+
+    main.remove("members").await.unwrap();
+    add_members(&main, 10..13).await;
+    until_conclusions(&node, "Pair", 9).await;
+    assert!(problems(&node).await.is_empty());
+    assert!(
+        node.store("rules")
+            .await
+            .unwrap()
+            .get("halted.pairs")
+            .await
+            .unwrap()
+            .is_none()
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_rule_resumes_when_another_store_makes_room() {
+    let builder = Mesh::default()
+        .owner("a")
+        .store(StoreOptions::owned("other"));
+    let node = start(
+        builder
+            .store(StoreOptions::rules("rules", PAIRS))
+            .memory_max(LIMIT),
     )
     .await;
-    assert_eq!(fill(&store(&lenient, "lenient")).await, None);
-    let copy = store(&strict, "strict");
-    until_async("all events", || async {
-        value(&copy, "docs.d99").await.is_some()
+    let other = node.store("other").await.unwrap();
+    for number in 0..30 {
+        other
+            .set(format!("docs.d{number}"), document(number))
+            .await
+            .unwrap();
+    }
+    add_members(&store(&node, "a"), 0..22).await;
+    until_problem(&node, "rule_stopped").await;
+    // The clock is paused. The first retry, which needs no cause, fails meanwhile.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    other.remove("docs").await.unwrap();
+    until_conclusions(&node, "Pair", 22 * 22).await;
+}
+
+#[tokio::test]
+async fn conclusions_that_need_most_of_the_limit_fit_again_after_a_restart() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let club = || {
+        mesh.durable("a", &disk)
+            .store(StoreOptions::rules("rules", PAIRS))
+            .memory_max(LIMIT)
+    };
+    let node = start(club()).await;
+    add_members(&store(&node, "a"), 0..22).await;
+    until_conclusions(&node, "Pair", 22 * 22).await;
+    node.shutdown().await;
+
+    let node = start(club()).await;
+    store(&node, "a").remove("members.m0").await.unwrap();
+    until_conclusions(&node, "Pair", 21 * 21).await;
+    assert!(!problems(&node).await.contains(&"rule_stopped"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_matches_with_few_conclusions_fit_but_many_groups_do_not() {
+    let rules = r#"
+        fact Member(club) at "main/members.{id}"
+        fact Club(name)
+        fact Rank(a, b, n)
+        rule "clubs" when x: Member() y: Member(club == x.club) then emit Club(name: y.club)
+        rule "ranks" when x: Member() g: from Member(club == x.club) by id take n = count()
+            then emit Rank(a: x.id, b: g.id, n: g.n)
+    "#;
+    let builder = Mesh::default()
+        .owner("a")
+        .store(StoreOptions::rules("rules", rules));
+    let node = start(builder.memory_max(LIMIT)).await;
+    add_members(&store(&node, "a"), 0..45).await;
+    until_conclusions(&node, "Club", 1).await;
+    assert_eq!(problems(&node).await, ["rule_stopped"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_replica_only_sends_until_there_is_room() {
+    let mesh = Mesh::default();
+    let replica = |name| mesh.node(name).store(StoreOptions::replicated("main"));
+    let small = start(
+        replica("small")
+            .store(StoreOptions::owned("other"))
+            .memory_max(LIMIT),
+    )
+    .await;
+    let (copy, other) = (store(&small, "small"), small.store("other").await.unwrap());
+    copy.set("own", 1).await.unwrap();
+    fill(&other).await.unwrap();
+
+    let large = join(replica("large"), &["small"]).await;
+    let main = store(&large, "large");
+    main.set("theirs", 1).await.unwrap();
+    until_value(&main, "own").await;
+    for replica in [&copy, &main] {
+        assert!(
+            replica
+                .sync()
+                .timeout(Duration::from_secs(30))
+                .await
+                .is_err()
+        );
+    }
+    assert_eq!(value(&copy, "theirs").await, None);
+
+    other.remove("docs").await.unwrap();
+    until_value(&copy, "theirs").await;
+    copy.sync().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_without_a_root_key_stays_at_its_limit_and_names_the_remedy() {
+    let mesh = Mesh::default();
+    let replica = |name| mesh.node(name).store(StoreOptions::replicated("main"));
+    let small = start(replica("small").memory_max(LIMIT)).await;
+    let large = join(replica("large"), &["small"]).await;
+    let (copy, main) = (store(&small, "small"), store(&large, "large"));
+    assert_eq!(fill(&main).await, None);
+    assert!(copy.sync().timeout(Duration::from_secs(30)).await.is_err());
+    let needed_bytes = NodeHandle::from(&small)
+        .memory()
+        .await
+        .unwrap()
+        .needed_bytes;
+    assert!(
+        (LIMIT..LIMIT + LIMIT / 4).contains(&needed_bytes),
+        "{needed_bytes}"
+    );
+    let refusal = copy.set("more", 1).await.unwrap_err();
+    assert!(refusal.message().contains("--root-key"), "{refusal}");
+
+    copy.remove("docs.d0").await.unwrap();
+    until_async("the removal", || async {
+        value(&main, "docs.d0").await.is_none()
     })
     .await;
-    assert_eq!(fill(&copy).await, Some(0));
-    copy.remove("docs").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removal_reaches_a_full_replica() {
+    let mesh = Mesh::default();
+    let replica = |name| mesh.node(name).store(StoreOptions::replicated("main"));
+    let small = start(replica("small").memory_max(LIMIT)).await;
+    let large = join(replica("large"), &["small"]).await;
+    let (copy, main) = (store(&small, "small"), store(&large, "large"));
+    fill(&copy).await.unwrap();
+    copy.sync().await.unwrap();
+    main.remove("docs").await.unwrap();
+    main.set("next", 1).await.unwrap();
+    until_value(&copy, "next").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_that_become_full_together_still_compact() {
+    let (mesh, root) = (Mesh::default(), Identity::ephemeral().unwrap());
+    let replica = |name| {
+        let options = StoreOptions::replicated("main").root(root.key());
+        mesh.node(name).store(options).memory_max(LIMIT)
+    };
+    let base = start(replica("base").root_key(root.clone())).await;
+    let van = join(replica("van"), &["base"]).await;
+    let (main, copy) = (store(&base, "base"), store(&van, "van"));
+    main.grant(van.key(), Capability::default()).await.unwrap();
+    for number in 0..200 {
+        until_async("room", || async {
+            copy.set("doc", document(number)).await.is_ok()
+        })
+        .await;
+    }
+    copy.sync().await.unwrap();
+    assert_eq!(value(&main, "doc").await, Some(document(199).into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_replica_takes_a_checkpoint_only_if_it_fits() {
+    for (count, text_bytes) in [(30, 20_000), (3_000, 1)] {
+        let (mesh, root) = (Mesh::default(), Identity::ephemeral().unwrap());
+        let replica = |name| {
+            mesh.node(name)
+                .store(StoreOptions::replicated("main").root(root.key()))
+        };
+        // Under its own limit, the root-key node compacts early.
+        let base = replica("base")
+            .root_key(root.clone())
+            .store(StoreOptions::owned("other"));
+        let base = start(base.memory_max(8 * LIMIT)).await;
+        let main = store(&base, "base");
+        for number in 0..count {
+            main.set(format!("docs.d{number}"), "x".repeat(text_bytes))
+                .await
+                .unwrap();
+        }
+        let other = base.store("other").await.unwrap();
+        for number in 0.. {
+            if other
+                .set(format!("d{number}"), document(number))
+                .await
+                .is_err()
+            {
+                break;
+            }
+        }
+        // The clock is paused.
+        tokio::time::sleep(Duration::from_secs(60)).await;
+
+        let small = join(replica("small").memory_max(LIMIT), &["base"]).await;
+        until_problem(&small, "memory_full").await;
+        let copy = store(&small, "small");
+        assert_eq!(value(&copy, "docs.d0").await, None);
+        assert!(copy.sync().timeout(Duration::from_secs(30)).await.is_err());
+        let large = join(replica("large").memory_max(4 * LIMIT), &["base"]).await;
+        until_value(&store(&large, "large"), "docs.d0").await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -217,7 +476,7 @@ async fn the_root_key_compacts_early_to_make_room() {
     let node = start(
         builder
             .root_key(Identity::ephemeral().unwrap())
-            .memory_limit(Some(MemoryLimit::Derived(LIMIT))),
+            .memory_max(LIMIT),
     )
     .await;
     let main = store(&node, "a");

@@ -14,6 +14,7 @@ mod gossip;
 mod growth;
 pub(crate) mod image;
 mod local_events;
+mod memory;
 mod merge_warnings;
 pub(crate) mod merging;
 pub(crate) mod neighbours;
@@ -329,6 +330,7 @@ impl Replicated {
             .map(|time| time.monotonic_ms)
             .chain(beacon)
             .chain(self.replica.reducer.has_grown().then_some(0))
+            .chain(self.is_pause_outdated(state).then_some(0))
             .chain(self.held_wake_ms)
             .chain(self.return_wake_ms(state))
             .chain(self.ends.wake_ms())

@@ -13,6 +13,7 @@ pub(crate) mod evaluation;
 pub(crate) mod external_writes;
 pub(crate) mod facts;
 mod leadership;
+mod memory;
 mod nodes;
 mod own_facts;
 pub(crate) mod progress;
@@ -40,6 +41,7 @@ use crate::kinds::ruled::ages::Ages;
 use crate::kinds::ruled::analysis::Analysis;
 use crate::kinds::ruled::facts::Facts;
 use crate::kinds::ruled::leadership::Leading;
+use crate::kinds::ruled::memory::Shortage;
 pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
 use crate::kinds::ruled::own_facts::OwnFacts;
 use crate::kinds::ruled::sources::Sources;
@@ -176,6 +178,8 @@ pub(crate) struct Ruled {
     calls_began_ms: BTreeMap<ErrandId, u64>,
     call_times: BTreeMap<String, CallTimes>,
     ages: Ages,
+    /// `None`: no rule is stopped for lack of memory.
+    shortage: Option<Shortage>,
     /// `None`: reactions are not assigned to the leader of a strong store.
     leading: Option<Leading>,
     /// The last commit group to which the rules have written.
@@ -297,6 +301,7 @@ impl Ruled {
             leading,
             self.ages.next_wake_ms(self.now),
             self.sources.next_wake_ms(),
+            self.retry_wake_ms(),
             self.rules_wake_ms().filter(|_| !self.sources.waits()),
         ]
         .into_iter()

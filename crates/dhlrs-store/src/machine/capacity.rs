@@ -15,26 +15,17 @@ impl Store {
     #[must_use]
     pub fn footprint(&self) -> Footprint {
         let tree_bytes = self.state.head.bag.memory_bytes();
-        let kind_bytes = match &self.kind {
-            Kind::Owned | Kind::Strong(_) | Kind::Mirror(_) => 0,
-            // After a restart, the reducer has its own copies of the values.
-            Kind::Replicated(own) => {
-                tree_bytes
-                    + own.replica.reducer.memory_bytes()
-                    + own.replica.history_memory_bytes as u64
-            }
-            Kind::Ruled(own) => own.memory_bytes(),
+        let own = match &self.kind {
+            Kind::Owned | Kind::Strong(_) | Kind::Mirror(_) => Footprint {
+                data_bytes: tree_bytes,
+                ..Footprint::default()
+            },
+            Kind::Replicated(own) => own.footprint(&self.state),
+            Kind::Ruled(own) => own.footprint(&self.state),
         };
         Footprint {
-            reserve_bytes: match &self.kind {
-                Kind::Replicated(own) => {
-                    own.replica.reducer.reserve_bytes(self.state.head.bag.len())
-                }
-                Kind::Ruled(_) => 2 * (tree_bytes + kind_bytes),
-                _ => 0,
-            },
-            data_bytes: tree_bytes
-                + kind_bytes
+            reserve_bytes: own.reserve_bytes,
+            data_bytes: own.data_bytes
                 + self.state.head.deadlines.memory_bytes()
                 + self.serving.searches.indexes.memory_bytes()
                 + self.serving.searches.failing.memory_bytes()
@@ -70,11 +61,11 @@ impl Store {
             Kind::Replicated(own) if own.can_compact() => {
                 ". This replica frees history only by compaction, which needs the root-key node and all writers: connect them, or see `dhlrs evict --help`"
             }
-            Kind::Replicated(_) if self.state.memory.is_explicit => {
-                ". This replica never frees its history: move the data to a store that a root key compacts"
+            Kind::Replicated(own) if own.replica.replication.retains_all => {
+                ". This replica keeps all history, so a removal frees only a part of its memory: open it without retain=all"
             }
             Kind::Replicated(_) => {
-                ". This replica never frees its history, and without --memory-max it still accepts writes until the process is killed"
+                ". This replica never frees its history, so a removal frees only a part of its memory: export the store, and import it into a store that `serve --root-key FILE` compacts"
             }
             _ => "",
         }
@@ -104,12 +95,8 @@ impl Store {
                     "the memory of a member is full: remove data, or give the members {MORE_MEMORY}"
                 )
             }
-            // No removal would end the refusals, and the user has not asked for them.
-            Kind::Replicated(own) if !own.can_compact() && !self.state.memory.is_explicit => {
-                return Ok(());
-            }
             Kind::Replicated(_) if is_full && grows_replica(bag, intent) => usual(),
-            // Rule stores and mirrors would be wrong if they left out changes.
+            // A mirror would be wrong if it left out changes, and rules check their room before they conclude.
             _ => return Ok(()),
         };
         Err(Refusal::new(RefusalKind::StoreFull, message))

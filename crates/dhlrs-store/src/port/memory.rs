@@ -30,8 +30,10 @@ pub enum MemoryPressure {
 pub struct MemoryState {
     /// How close the process is to its limit.
     pub pressure: MemoryPressure,
-    /// Whether the user has chosen the limit.
-    pub is_explicit: bool,
+    /// Whether the data has used up the headroom too, so that it reaches the limit alone.
+    pub is_exhausted: bool,
+    /// The limit minus the data and reserves of the other stores. `None`: there is no limit.
+    pub store_bytes_max: Option<u64>,
     /// The memory that the Raft log of each strong store may use. `None`: there is no limit.
     pub log_bytes_max: Option<u64>,
 }

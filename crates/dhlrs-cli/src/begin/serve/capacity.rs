@@ -1,6 +1,6 @@
 //! The limits of `serve` on links, event streams and memory.
 
-use dhlrs::{MemoryLimit, default_memory_limit};
+use dhlrs::MemoryLimit;
 
 use crate::command::ServeArgs;
 
@@ -35,7 +35,7 @@ impl Capacity {
             );
         }
         Self {
-            memory: memory_limit(args.memory_max),
+            memory: Some(memory_limit(args.memory_max)),
             links: links.unwrap_or((files / 10 * 3).clamp(LINKS_MIN, DEFAULT_LINKS_MAX)) as usize,
             streams: streams.unwrap_or((files / 10 * 6).clamp(STREAMS_MIN, DEFAULT_STREAMS_MAX))
                 as usize,
@@ -43,9 +43,11 @@ impl Capacity {
     }
 }
 
-fn memory_limit(explicit: Option<u64>) -> Option<MemoryLimit> {
-    let default = default_memory_limit();
-    if let Some((bytes, safe)) = explicit.zip(default.map(MemoryLimit::bytes))
+fn memory_limit(explicit: Option<u64>) -> MemoryLimit {
+    let Some(bytes) = explicit else {
+        return MemoryLimit::System;
+    };
+    if let Some(safe) = MemoryLimit::System.bytes()
         && bytes > safe + safe / 2
     {
         tracing::warn!(
@@ -53,7 +55,7 @@ fn memory_limit(explicit: Option<u64>) -> Option<MemoryLimit> {
             safe >> 20
         );
     }
-    explicit.map(MemoryLimit::Explicit).or(default)
+    MemoryLimit::Fixed(bytes)
 }
 
 #[cfg(unix)]

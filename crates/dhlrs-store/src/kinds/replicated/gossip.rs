@@ -27,6 +27,7 @@ impl Replicated {
         out: &mut Outputs,
     ) {
         let drafts = self.replica.drafts.len();
+        self.follow_memory(cx, now, out);
         self.feed_inputs(cx, now, VecDeque::from([input]), out);
         self.follow_control(cx, now, out);
         self.follow_withdrawn(cx, now);

@@ -22,6 +22,7 @@ impl Replicated {
         let mut problems = self.policy_problems(&state.head.bag);
         problems.extend(replica.control_problem());
         problems.extend(replica.removal_problems());
+        problems.extend(self.join_problem());
         let mut add = |kind, message: &str| problems.push(Problem::new(kind, message));
         let drafts: u64 = replica.drafts.values().map(|draft| draft.count()).sum();
         if drafts > 0 {

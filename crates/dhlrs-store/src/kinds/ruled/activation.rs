@@ -399,6 +399,7 @@ impl Ruled {
             }
         }
         reasoner.set_pace(self.pace);
+        reasoner.set_room(self.room_bytes(cx.state));
         reasoner.limit_steps(own_facts::STEP_CHANGES_MAX);
         if !self.reads_replicas() {
             reasoner.never_catch_up();

@@ -269,6 +269,10 @@ pub(super) fn reason(why: &HaltReason) -> String {
         HaltReason::Work { pairs_max } => format!(
             "it, or a rule that it depends on, compared over {pairs_max} pairs of facts at once: {REMEDY}"
         ),
+        HaltReason::Memory => "the matches and conclusions of this rule, or of a rule that it depends on, do not fit \
+             into the memory limit. It resumes automatically once they fit: remove data, narrow its conditions, or give \
+             the node more memory and a larger --memory-max"
+            .to_owned(),
         _ => "the rule exceeded a limit".to_owned(),
     }
 }

@@ -212,6 +212,9 @@ impl Ruled {
                 | RefusalKind::Overloaded
                 | RefusalKind::Timeout
                 | RefusalKind::NoStore => Outcome::Unavailable,
+                RefusalKind::StoreFull => Outcome::Full {
+                    why: refusal.message().into(),
+                },
                 _ => Outcome::Refused {
                     why: refusal.to_string().into(),
                 },

@@ -61,6 +61,10 @@ impl Ruled {
         out: &mut Outputs,
     ) -> Option<Concluded> {
         self.is_woken = false;
+        let room_bytes = self.room_bytes(cx.state);
+        if let Some(reasoner) = &mut self.reasoner {
+            reasoner.set_room(room_bytes);
+        }
         if std::mem::take(&mut self.is_new) {
             return Some(self.begin(cx, out));
         }
@@ -155,6 +159,7 @@ impl Ruled {
         }
         self.end_doubt(cx.state, now)
             .or_else(|| self.follow_clock(cx.state, now))
+            .or_else(|| self.retry_stopped(cx, now, out))
             .or_else(|| self.react(cx.state, now, out))
     }
 

@@ -15,12 +15,6 @@ use crate::kinds::ruled::{Ruled, nodes};
 use crate::state::State;
 
 impl Ruled {
-    pub(crate) fn memory_bytes(&self) -> u64 {
-        self.reasoner
-            .as_ref()
-            .map_or(0, |reasoner| reasoner.memory_bytes())
-    }
-
     pub(crate) fn problems(&self, state: &State, now: Time) -> Vec<Problem> {
         let stopped = |message| Problem::new(ProblemKind::RuleStopped, message);
         let Some(reasoner) = self.whole_reasoner() else {
@@ -175,6 +169,13 @@ impl Ruled {
                  facts, then clear this problem with `dhlrs rm //{store}/missed`",
                 source.stored_value().cloned().unwrap_or_default(),
                 source.label()
+            ));
+        }
+        for rule in reasoner.waiting_for_room() {
+            let why = reasoner.status(rule).and_then(|status| status.last_error);
+            problems.push(format!(
+                "a write of rule {rule} waits for room: {}",
+                why.unwrap_or_default()
             ));
         }
         for rule in reasoner.slowed() {

@@ -5,7 +5,9 @@ use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{Answer, BlobReply, DraftCause, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{
+    Answer, BlobReply, DraftCause, Problem, ProblemKind, Refusal, RefusalKind, Reply, Request,
+};
 
 use crate::durable::mark_checkpoint::{join, outline, part};
 use crate::durable::record::Merged;
@@ -25,6 +27,10 @@ use miniz_oxide::inflate::decompress_to_vec_with_limit;
 const PIECE_TIMEOUT_MS: u64 = 30_000;
 /// The pause before peers are asked again after a checkpoint could not be fetched, in ms.
 const JOIN_AGAIN_MS: u64 = 2_000;
+/// A replica needs about this many times the size of its checkpoint in memory, with small and with large values.
+const CHECKPOINT_FACTOR: u64 = 2;
+/// The pause in ms before peers are asked whether a checkpoint that did not fit into memory has shrunk.
+const TOO_LARGE_AGAIN_MS: u64 = 60_000;
 /// The time for which an encoded checkpoint is kept after the last request for it, in ms.
 const SERVED_MS: u64 = 60_000;
 
@@ -47,6 +53,8 @@ pub(crate) struct FailedJoin {
     from: Option<StoreAddress>,
     /// Monotonic time in ms at which peers are asked again. `None`: the retry has already been sent.
     pub(crate) again_ms: Option<u64>,
+    /// The memory that the checkpoint needs. `None`: the attempt has failed for another reason.
+    needed_bytes: Option<u64>,
 }
 
 /// A checkpoint that neighbours fetch in chunks.
@@ -144,15 +152,46 @@ impl Replicated {
 
     fn join_later(&mut self, now: Time, from: Option<StoreAddress>) {
         let again_ms = Some(now.monotonic_ms.saturating_add(JOIN_AGAIN_MS));
-        self.failed_join = Some(FailedJoin { from, again_ms });
+        self.failed_join = Some(FailedJoin {
+            from,
+            again_ms,
+            needed_bytes: None,
+        });
+    }
+
+    fn await_room(&mut self, now: Time, needed_bytes: u64, out: &mut Outputs) {
+        self.failed_join = Some(FailedJoin {
+            from: None,
+            again_ms: Some(now.monotonic_ms.saturating_add(TOO_LARGE_AGAIN_MS)),
+            needed_bytes: Some(needed_bytes),
+        });
+        out.extend(
+            self.join_problem()
+                .map(|problem| Output::Warning(problem.message)),
+        );
+    }
+
+    pub(crate) fn join_problem(&self) -> Option<Problem> {
+        let failed = self
+            .failed_join
+            .as_ref()
+            .filter(|failed| failed.again_ms.is_some())?;
+        let message = format!(
+            "this replica cannot catch up, because the store needs about {} MiB, which the memory limit does not leave",
+            failed.needed_bytes?.div_ceil(1 << 20)
+        );
+        Some(Problem::new(ProblemKind::MemoryFull, message))
     }
 
     /// Once the retry delay has passed, asks peers again for a compaction point from which this replica can continue.
     pub(crate) fn join_again(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
-        let due = self
-            .failed_join
-            .as_mut()
-            .and_then(|failed| failed.again_ms.take_if(|at| *at <= now.monotonic_ms));
+        let room_bytes = self.checkpoint_room_bytes(cx.state);
+        let due = self.failed_join.as_mut().and_then(|failed| {
+            let fits = failed.needed_bytes.is_some_and(|bytes| bytes <= room_bytes);
+            failed
+                .again_ms
+                .take_if(|at| fits || *at <= now.monotonic_ms)
+        });
         if due.is_some() {
             _ = self.drive(cx, now, out, |machine, outputs| {
                 machine.look_for_base(now, outputs);
@@ -180,7 +219,7 @@ impl Replicated {
     }
 
     /// Stores a chunk and requests the next one. After the last chunk, the replica continues from the compaction point.
-    /// Returns `false` if the attempt has failed.
+    /// Returns `false` if the attempt has failed, unless it waits for room.
     fn join_on(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -197,6 +236,11 @@ impl Replicated {
         let (hash, number) = (BlobHash::from_bytes(*hash), joining.mark.number());
         match (&**reply, &joining.outline, inflated(reply)) {
             (BlobReply::Outline(outline), None, _) if outline.hash() == hash => {
+                let needed_bytes = outline.size_bytes() * CHECKPOINT_FACTOR;
+                if needed_bytes > self.checkpoint_room_bytes(cx.state) {
+                    self.await_room(now, needed_bytes, out);
+                    return true;
+                }
                 joining.outline = Some(outline.clone());
             }
             (_, Some(outline), Some(bytes)) if outline.fits(joining.next, &bytes) => {
