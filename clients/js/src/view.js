@@ -214,8 +214,9 @@ function editedRows(found, write) {
   return found.rows.every((row, at) => row === rows[at]) ? found : { ...found, rows: rows.filter((row) => row.value !== undefined) };
 }
 
-/** Whether a revision is later than another. `undefined`: they are not of one incarnation. */
+/** Whether a revision is later than another. `undefined`: they are not of one history, whose incarnations share 8 digits. */
 function isAhead(revision = "", other = "") {
   const [incarnation, number] = revision.split("/");
-  return other.startsWith(`${incarnation}/`) ? Number(number) > Number(other.split("/")[1]) : undefined;
+  const [otherIncarnation, otherNumber] = other.split("/");
+  return otherNumber && incarnation.slice(0, 8) === otherIncarnation.slice(0, 8) ? Number(number) > Number(otherNumber) : undefined;
 }

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { cpSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { Decimal, connect } from "dhlrs";
@@ -44,6 +46,29 @@ test("the state of a pattern is its rows", async (t) => {
   assert.deepEqual((await next()).value.map((row) => [row.path, row.value]), [["b.x", 1]]);
   await store.set("b.y", null);
   assert.deepEqual(await next(), { kind: "set", path: "b.y", value: null, reason: null });
+});
+
+test("a watch and a condition notice that the store went back", async (t) => {
+  const own = await new TestNode("--data", "data").start();
+  t.after(() => own.stop());
+  const [data, older] = ["data", "older"].map((name) => join(own.folder, name));
+  const main = connect(own.url).store("main");
+  const kept = await main.set("a", { fixed: 0 });
+  await own.kill();
+  cpSync(data, older, { recursive: true });
+  await own.start();
+  const next = watching(t, main, "a");
+  await next();
+  const lost = await main.set("a.lost", 1);
+  assert.equal((await next()).path, "a.lost");
+  await own.kill();
+  rmSync(data, { recursive: true });
+  renameSync(older, data);
+  await own.start();
+  await main.set("b", 1);
+  assert.deepEqual(await next(), { kind: "state", path: "a", value: { fixed: 0 } });
+  await main.set("a.fixed", 0, { if: kept.revision });
+  await assert.rejects(main.set("a.fixed", 0, { if: lost.revision }), /not in the history/);
 });
 
 test("a watch misses nothing when its node is killed", async (t) => {

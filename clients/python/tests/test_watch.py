@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import random
+import shutil
 from decimal import Decimal
 from unittest.mock import Mock
 
@@ -30,6 +31,29 @@ def apply(event, known):
         known.pop(event.path, None)
     else:
         known[event.path] = event.value
+
+
+class OlderCopies(Case):
+    def test_a_watch_and_a_condition_notice_that_the_store_went_back(self):
+        node = self.closing(Node("--data=data"))
+        store = self.closing(dhlrs.connect(node.url)).store("main")
+        kept = store.set("a", {"fixed": 0})
+        node.kill()
+        shutil.copytree(node.folder / "data", node.folder / "older")
+        node.start()
+        watch = self.closing(store.watch("a"))
+        next(watch)
+        lost = store.set("a.lost", 1)
+        self.assertEqual(take(watch, 1), [("set", "a.lost", 1)])
+        node.kill()
+        shutil.rmtree(node.folder / "data")
+        (node.folder / "older").rename(node.folder / "data")
+        node.start()
+        self.assertEqual(store.set("b", 1).number, lost.number)
+        self.assertEqual(take(watch, 1), [("state", "a", {"fixed": 0})])
+        store.set("a.fixed", 0, only_if=kept)
+        with self.assertRaisesRegex(dhlrs.Error, "not in the history"):
+            store.set("a.fixed", 0, only_if=lost)
 
 
 class Watches(NodeCase):

@@ -46,8 +46,8 @@ pub use read::{
     ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
 };
 pub use replica::{
-    DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
-    SyncArgs,
+    DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, MirrorArgs, RecordAction, RecordArgs,
+    StoreArgs, SyncArgs,
 };
 pub use rules::{RulesAction, RulesArgs};
 pub use search::{ChoiceArgs, SearchArgs};
@@ -233,7 +233,7 @@ pub enum Command {
     Rules(RulesArgs),
     /// Prints the health and staleness of a mirror; exits with 1 if it is not healthy
     #[command(after_help = examples::MIRROR)]
-    Mirror(StoreArgs),
+    Mirror(MirrorArgs),
     /// Attaches a file to a bag node, and prints the BLAKE3 hash of the file
     #[command(after_help = examples::ATTACH)]
     Attach(AttachArgs),
@@ -327,7 +327,8 @@ impl Command {
             Self::Sync(args) => Some(&args.store.client),
             Self::Wait(args) => Some(&args.client),
             Self::Feeds(args) => Some(&args.store.client),
-            Self::Checkpoint(args) | Self::Token(args) | Self::Mirror(args) => Some(&args.client),
+            Self::Checkpoint(args) | Self::Token(args) => Some(&args.client),
+            Self::Mirror(args) => Some(&args.store.client),
             Self::Grant(args) => Some(&args.client),
             Self::Revoke(args) | Self::Evict(args) => Some(&args.client),
             Self::Control(args) => Some(&args.client),

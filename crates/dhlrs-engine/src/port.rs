@@ -151,7 +151,7 @@ pub struct Write {
     pub edits: Vec<GuardedEdit>,
     /// `true`: if any edit is refused, the whole write is refused. `false`: refused edits are skipped.
     pub atomic: bool,
-    /// The incarnation to which the revisions in `if_revision` belong. A store in another incarnation refuses the write.
+    /// The incarnation to which the revisions in `if_revision` belong. A store that lacks them refuses the write.
     /// `None`: any incarnation.
     pub incarnation: Option<Incarnation>,
     /// The reason for the write, for people and for filters.

@@ -10,7 +10,7 @@ use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER, STORES};
 use dhlrs_storage::{DataDir, LogHistory, LogPosition, OsVfs, Recovered};
 use dhlrs_store::{BlobScan, Config, Keys, PastReader, PastStore, Replication, Trail};
-use dhlrs_wire::RevisionFrom;
+use dhlrs_wire::{Revision, RevisionFrom};
 
 use crate::error::{FileError, FileErrorKind};
 
@@ -201,6 +201,18 @@ impl StoreFiles {
             {
                 return Ok(state);
             }
+            drop(state);
+            // A later incarnation has the revisions of the earlier ones too.
+            if let Some(incarnation) =
+                incarnation.filter(|asked| asked.continues(found.incarnation))
+                && found.number == number
+                && self.has_revision(Revision {
+                    incarnation,
+                    number,
+                })?
+            {
+                return Ok(self.replay(from, until, number)?.0);
+            }
             return Err(FileError::new(
                 FileErrorKind::NoRevision,
                 format!(
@@ -210,6 +222,13 @@ impl StoreFiles {
             ));
         }
         Err(self.gone(&format!("revision {number}"))?)
+    }
+
+    fn has_revision(&self, revision: Revision) -> Result<bool, FileError> {
+        let newest = self.read_newest()?.finish();
+        Ok(newest
+            .map_err(|cause| self.unreadable(&cause))?
+            .has_revision(revision))
     }
 
     fn at_time(&self, wall_ms: u64) -> Result<PastStore, FileError> {

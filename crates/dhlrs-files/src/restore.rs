@@ -170,7 +170,7 @@ impl Restore {
         .await?;
 
         let (wanted, compared) = restoring.compare(&past).await?;
-        if !past.is_replica && past.revision.incarnation != compared.incarnation {
+        if !past.is_replica && !compared.incarnation.continues(past.revision.incarnation) {
             restoring
                 .notes
                 .add(FileNote::OtherIncarnation { present: compared });

@@ -43,13 +43,14 @@ export const childOf = (path, label) => pathOf([...labelsOf(path), label]);
 export const isAtOrBelow = (path, top) => top === "" || path === top || path.startsWith(`${top}.`);
 
 /**
- * Below 0, 0 or above 0 if a revision is before, at or after another one. Revisions of different incarnations count as after.
+ * Below 0, 0 or above 0 if a revision is before, at or after another one. Revisions of different histories count as after.
+ * The incarnations of one history share their first 8 digits.
  *
  * @type {(revision: string, other: string | undefined) => number}
  */
 export function compareRevisions(revision, other = "") {
   const [[incarnation, number], [otherIncarnation, otherNumber]] = [revision.split("/"), other.split("/")];
-  return incarnation === otherIncarnation ? Number(number) - Number(otherNumber) : 1;
+  return incarnation.slice(0, 8) === otherIncarnation.slice(0, 8) ? Number(number) - Number(otherNumber) : 1;
 }
 
 /**

@@ -12,6 +12,7 @@ pub(crate) mod conversions;
 pub(crate) mod documents;
 pub(crate) mod expiry;
 pub(crate) mod lock;
+pub(crate) mod mirror;
 pub(crate) mod node_handle;
 mod principals;
 pub(crate) mod read;

@@ -73,6 +73,7 @@ pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 pub use api::documents::Documents;
 pub use api::expiry::TimeToLiveBuilder;
 pub use api::lock::{LockBuilder, StoreLock};
+pub use api::mirror::AcceptSourceBuilder;
 pub use api::node_handle::NodeHandle;
 #[doc(hidden)]
 pub use api::read::follow::Follower;

@@ -102,8 +102,6 @@ pub(crate) struct TopicTask {
 struct Progress {
     /// Whether the session has started to use the topic.
     has_topic: bool,
-    /// The revision that the store had when this process began to publish.
-    opened_at: Option<u64>,
     /// The number of records that were appended or consumed.
     records: u64,
     refused: u64,

@@ -9,6 +9,7 @@ pub(crate) mod entry;
 pub(crate) mod freshness;
 pub(crate) mod gap;
 pub(crate) mod image;
+pub(crate) mod lineage;
 pub(crate) mod mark_checkpoint;
 pub(crate) mod mirror;
 pub(crate) mod record;

@@ -18,11 +18,23 @@ use dhlrs_wire::{
 use serde::Deserialize;
 
 use crate::durable::answer::StoredRefusal;
-use crate::durable::cursor::{ForwardCursor, ForwardId};
+use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::gap::{Gaps, from_cursor};
 use crate::durable::record::{Left, Merged};
+use crate::error::StoreError;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::serving::forward::cause::answer_id;
+
+/// Decodes the gaps of an outlet. Up to 0.1.3, they end before the fields `seen` and `lost`.
+pub(crate) fn decode_gaps(cursor: &TopicCursor) -> Result<Gaps, StoreError> {
+    from_cursor(cursor).or_else(|_| {
+        let mut longer = cursor.clone();
+        // A zero byte encodes `None`.
+        longer.position.get_or_insert_default().push_str("\0\0");
+        from_cursor(&longer)
+    })
+}
 
 /// Signs the events that an earlier release has left unsigned in a store with a root key.
 pub(crate) fn sign_unsigned_events(own: &mut Replicated, cx: &mut ReplicaContext<'_>, now: Time) {

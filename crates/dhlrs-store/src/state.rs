@@ -144,10 +144,7 @@ impl State {
     }
 
     pub(crate) fn revision(&self) -> Revision {
-        Revision {
-            incarnation: self.head.incarnation(),
-            number: self.published.revision,
-        }
+        self.head.revision_at(self.published.revision)
     }
 
     /// Returns the last published revision that a power cut cannot roll back.
@@ -197,6 +194,9 @@ impl State {
         }
         for session in std::mem::take(&mut self.closed_sessions) {
             self.log(&Record::SessionClosed { session });
+        }
+        if let Some(succession) = self.head.begin_successor(record) {
+            self.log(&succession);
         }
         match record.encode() {
             Ok(bytes) => self.tickets.log(bytes),

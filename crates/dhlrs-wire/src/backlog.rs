@@ -3,7 +3,7 @@
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
-use crate::{Incarnation, text};
+use crate::{Incarnation, Revision, text};
 
 /// The maximum number of reports in a received answer. A store has up to 64 forwards and 64 publications.
 pub(crate) const BACKLOGS_MAX: usize = 1_024;
@@ -57,6 +57,26 @@ pub struct GapNotice {
     /// The cause of the gap, for people. `None`: the forward has no gap.
     pub cause: Option<String>,
     pub is_repairing: bool,
+}
+
+/// The request with which a forward finds out whether its source or its target has gone back to an older state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForwardProbe {
+    /// Identifies the forward among those of its node.
+    pub forward: [u8; 8],
+    /// The newest revision of the target that has acknowledged a change. `None`: there is none.
+    pub seen: Option<Revision>,
+}
+
+/// The answer to a [`ForwardProbe`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbeAnswer {
+    /// The incarnation of the target.
+    pub incarnation: Incarnation,
+    /// Whether the target lacks the revision [`ForwardProbe::seen`].
+    pub lacks_seen: bool,
+    /// The last revision of the source that the forward has [announced](crate::Extra::Forwarded). `None`: there is none.
+    pub received: Option<Revision>,
 }
 
 /// The reason of the writes with which a forward repairs its target.

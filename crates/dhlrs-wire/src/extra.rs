@@ -4,7 +4,7 @@ use dhlrs_bag::Value;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
-use crate::revision::RevisionFrom;
+use crate::revision::{Revision, RevisionFrom};
 use crate::text;
 
 /// The maximum number of extras in one write.
@@ -59,6 +59,12 @@ pub enum Extra {
     Series(KeySeries),
     /// A precondition that the previous command of a topic was executed: the store's position in the topic must be this one.
     Consumed { topic: String, position: String },
+    /// The forward has sent changes up to this revision of its source. The target keeps the revision for the next
+    /// [`ForwardProbe`](crate::ForwardProbe).
+    Forwarded {
+        forward: [u8; 8],
+        revision: Revision,
+    },
 }
 
 /// The time to live (TTL) of a bag node.

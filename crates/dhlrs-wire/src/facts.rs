@@ -35,7 +35,8 @@ impl Request {
                 _ => (Process, Maintains, NoPath),
             },
 
-            Self::OpenSession => (Store, OpensSession, NoPath),
+            // A forward probes its target before it uses a session, so both need the same rights.
+            Self::OpenSession | Self::Probe(_) => (Store, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, ClosesSession, NoPath),
             Self::Write(intent) => (Store, Writes, Intents(std::slice::from_ref(intent))),
             Self::Writes(intents) => (Store, Writes, Intents(intents)),
@@ -74,7 +75,7 @@ impl Request {
                 (Store, Reads, WholeStore)
             }
             Self::Drafts(_) => (Store, Maintains, WholeStore),
-            Self::Drain { .. } => (Store, Maintains, WholeStore),
+            Self::Drain { .. } | Self::AcceptSource => (Store, Maintains, WholeStore),
             Self::Backlogs { action, .. } => match action {
                 BacklogAction::Show => (Store, Reads, NoPath),
                 BacklogAction::Repair | BacklogAction::Dismiss => (Store, Repairs, WholeStore),
@@ -129,8 +130,8 @@ pub enum RequestEffect {
     ClosesSession,
     /// The request changes the tree. Except for lock requests, it uses session counters.
     Writes,
-    /// The request applies or deletes drafts, deletes attachments, drains a member, or changes the configuration of a
-    /// process.
+    /// The request applies or deletes drafts, deletes attachments, drains a member, accepts the source of a mirror, or
+    /// changes the configuration of a process.
     Maintains,
     /// The request repairs or dismisses the gap of a forward or a publication.
     Repairs,
@@ -268,6 +269,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Lead(_)
         | Extra::Once(_)
         | Extra::Series(_)
+        | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }
 }

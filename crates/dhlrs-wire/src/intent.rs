@@ -35,7 +35,7 @@ pub struct Intent {
     pub edits: Vec<GuardedEdit>,
     /// `true`: all edits are applied, or none. `false`: refused edits are skipped.
     pub atomic: bool,
-    /// The incarnation that `if_revision` refers to. In any other incarnation, the precondition fails.
+    /// The incarnation that `if_revision` refers to. If the store lacks that revision, the precondition fails.
     pub incarnation: Option<Incarnation>,
     /// A note that travels with the change, at most [`REASON_BYTES_MAX`].
     pub reason: Option<String>,

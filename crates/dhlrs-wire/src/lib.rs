@@ -74,7 +74,10 @@ pub use attribution::{
     ATTRIBUTION_BYTES_MAX, AttributedEvents, Attribution, AttributionsWanted, ClaimedPrincipal,
     SignedAttribution, WANTED_AUTHORS_MAX,
 };
-pub use backlog::{BacklogAction, BacklogReport, FORWARD_REPAIR, GapNotice, TOPIC_REPAIR};
+pub use backlog::{
+    BacklogAction, BacklogReport, FORWARD_REPAIR, ForwardProbe, GapNotice, ProbeAnswer,
+    TOPIC_REPAIR,
+};
 pub use blob::{BlobReply, BlobRequest, PRUNED_LISTED_MAX, PrunedBlobs};
 pub use change_log::{
     ChangeLogPage, ChangeLogPager, ChangeLogRequest, ChangePosition, HistoryBound, LoggedChange,

@@ -17,6 +17,13 @@ pub const MIRRORS_MAX: usize = 256;
 pub struct ChangesAnswer {
     /// The revision of the tree from which all rows come.
     pub revision: Revision,
+    /// The first incarnation of the source's log, which a restore keeps. `None`: the source is in memory.
+    pub origin: Option<crate::Incarnation>,
+    /// Whether the source is a strong store, so that all members of its cluster have the same origin.
+    pub is_strong: bool,
+    /// Whether the rows come only from replicas that have received the whole history of a peer, so that a new disk has lost
+    /// no data.
+    pub is_refilled: bool,
     /// Whether the rows are a full copy of the path, rather than the changes since the requested revision.
     pub is_full: bool,
     /// The time in ms for which the source held the long poll before answering.

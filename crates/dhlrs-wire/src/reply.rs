@@ -71,8 +71,6 @@ pub enum Reply {
     NoChangesYet {
         /// The human-readable reason.
         why: String,
-        /// Whether the source lacks the revision that the mirror sent in its request.
-        is_behind: bool,
         /// The addresses of the mirrors upstream, including the source itself if it is a mirror. At most
         /// [`MIRRORS_MAX`] entries.
         #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
@@ -104,6 +102,7 @@ pub enum Reply {
     ChangeLog(Box<ChangeLogPage>),
     /// The attributions of each author, the oldest first. `None`: the replica does not share its principals.
     SignedAttributions(Option<Vec<SignedAttribution>>),
+    Probed(Box<crate::ProbeAnswer>),
 }
 
 impl Reply {

@@ -170,6 +170,10 @@ pub enum Request {
     ChangeLog(Box<ChangeLogRequest>),
     /// Asks a replica for the principals that the authors of events have signed.
     SignedAttributions(AttributionsWanted),
+    /// Compares the histories of a forward's source and target. Answered by [`Reply::Probed`](crate::Reply::Probed).
+    Probe(Box<crate::ForwardProbe>),
+    /// Lets a mirror follow the store that has replaced its source. Answered by [`Reply::Done`](crate::Reply::Done).
+    AcceptSource,
 }
 
 impl Request {

@@ -1,4 +1,4 @@
-//! Revisions. A revision counts a store's changes within one continuous history (incarnation) of the store's log.
+//! Revisions. A revision counts the changes of a store, and names the run (incarnation) that made the change.
 
 use std::error::Error;
 use std::fmt;
@@ -6,15 +6,18 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// One continuous history of a store's log. An in-memory store begins a new incarnation at each start, as does a store
-/// whose history cannot be replayed. Revisions of different incarnations are not comparable.
+/// The run of a store that made a revision. A store on disk begins a new incarnation with its first change after each
+/// start, and keeps accepting the revisions of its earlier incarnations.
+///
+/// Use [`continues`](Self::continues), not `==`, to find out whether two revisions are of one store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// Whether this incarnation contains everything that `earlier` had synced to disk. This is true if the incarnations
-    /// are equal, or are separated only by power cuts.
-    #[doc(hidden)]
+    /// Whether both incarnations are of one history, which only restarts have interrupted. They then share the first 8 of
+    /// their 16 hex digits. A store in memory begins another history at each start, and so does a restored store.
+    ///
+    /// Only the store knows whether it still has a revision: its directory may have been replaced by an older copy.
     #[must_use]
     pub const fn continues(self, earlier: Self) -> bool {
         self.0 >> u32::BITS == earlier.0 >> u32::BITS
@@ -34,12 +37,12 @@ impl fmt::Display for Incarnation {
     }
 }
 
-/// The n-th batch of changes of one incarnation; 0 is the empty store. Prints `INCARNATION/n`.
+/// The n-th batch of changes of a store; 0 is the empty store. Prints `INCARNATION/n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Revision {
-    /// The incarnation that the revision belongs to.
+    /// The incarnation that made the revision.
     pub incarnation: Incarnation,
-    /// The number of batches of changes in that incarnation.
+    /// The number of batches of changes. It keeps rising across restarts.
     pub number: u64,
 }
 
@@ -49,10 +52,10 @@ impl fmt::Display for Revision {
     }
 }
 
-/// A revision as a caller specifies it: either `INCARNATION/n`, or just `n` for the current incarnation.
+/// A revision as a caller specifies it: either `INCARNATION/n`, or just `n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RevisionFrom {
-    /// The incarnation. `None` means the store's current incarnation.
+    /// The incarnation. `None`: the store cannot check that the number is of its own history.
     pub incarnation: Option<Incarnation>,
     /// The revision's number.
     pub number: u64,

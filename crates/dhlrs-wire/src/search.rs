@@ -62,6 +62,7 @@ pub struct LiveSearch {
 impl LiveSearch {
     /// The notification that the last result may be outdated.
     pub const NOTICE: Delivery = Delivery::Lagged {
+        incarnation: crate::Incarnation(0),
         revisions: 0,
         next: 0,
     };

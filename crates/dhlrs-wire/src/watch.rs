@@ -51,6 +51,8 @@ pub enum Delivery {
         revisions: u64,
         /// The revision at which the stream resumes.
         next: u64,
+        /// The incarnation of the revision before `next`.
+        incarnation: crate::Incarnation,
     },
     /// The stream is over: the store was closed, or its incarnation ended.
     Ended(Box<crate::refusal::Refusal>),

@@ -3,11 +3,11 @@
 #[doc(hidden)]
 pub use dhlrs_node::Documents;
 pub use dhlrs_node::{
-    AppendBuilder, ApplyDraftsBuilder, AttachBuilder, BacklogsBuilder, ChangeLogBuilder,
-    CheckpointBuilder, ConflictsBuilder, ControlBuilder, DecideBuilder, DraftsBuilder,
-    DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, FollowBuilder, GetBuilder,
-    GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder, MissingAttachmentsBuilder,
-    MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder, ReadBuilder,
-    RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder, SyncBuilder,
-    TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
+    AcceptSourceBuilder, AppendBuilder, ApplyDraftsBuilder, AttachBuilder, BacklogsBuilder,
+    ChangeLogBuilder, CheckpointBuilder, ConflictsBuilder, ControlBuilder, DecideBuilder,
+    DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, FollowBuilder,
+    GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder,
+    MissingAttachmentsBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder,
+    ReadBuilder, RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
+    SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
 };

@@ -21,7 +21,7 @@ class _Outcome:
 
 @dataclass(frozen=True)
 class Revision(_Outcome):
-    """A state of a store. Numbers can be compared only within one incarnation."""
+    """A state of a store. Numbers are comparable if the incarnations share 8 first digits."""
 
     incarnation: str
     number: int

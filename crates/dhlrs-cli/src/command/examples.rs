@@ -27,7 +27,7 @@ Terms (see docs/reference/glossary.md for more):
   resolver     computes a bag node's value when it is read
   materialise  to store a resolver's result as ordinary, writable bag nodes
   revision     the sequence number that a store assigns to each write that changes something
-  incarnation  one continuous history of a store; revisions are comparable only within it";
+  incarnation  the run of a store that made a revision; a store refuses a revision that it has lost";
 
 pub(super) const DEMO: &str = "\
 Examples:
@@ -504,7 +504,8 @@ To create a mirror, use `dhlrs serve --store NAME=mirror:MACHINE/PROCESS/STORE`.
 
 Examples:
   dhlrs mirror '//orders'
-  dhlrs mirror '//orders' --json";
+  dhlrs mirror '//orders' --json
+  dhlrs mirror '//orders' --accept";
 
 pub(super) const INVITE: &str = "\
 The inviting node must run with `serve --access FILE`. Start the new node with

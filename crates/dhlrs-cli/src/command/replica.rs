@@ -42,6 +42,17 @@ pub struct StoreArgs {
     pub client: ClientArgs,
 }
 
+/// Arguments of `mirror`.
+#[derive(Debug, clap::Args)]
+pub struct MirrorArgs {
+    /// The mirror, and the connection options.
+    #[command(flatten)]
+    pub store: StoreArgs,
+    /// Follows the store that has replaced the source; the mirror removes all data that this store lacks
+    #[arg(long)]
+    pub accept: bool,
+}
+
 /// Arguments of `log`.
 #[derive(Debug, clap::Args)]
 pub struct LogArgs {

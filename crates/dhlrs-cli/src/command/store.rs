@@ -64,7 +64,8 @@ impl Command {
             Self::Transaction(args) => &args.target.store,
             Self::Sync(args) => &args.store.target,
             Self::Feeds(args) => &args.store.target,
-            Self::Checkpoint(args) | Self::Token(args) | Self::Mirror(args) => &args.target,
+            Self::Checkpoint(args) | Self::Token(args) => &args.target,
+            Self::Mirror(args) => &args.store.target,
             Self::Policy(args) => match &args.action {
                 PolicyAction::Set { target, .. } | PolicyAction::Rm { target, .. } => &target.store,
                 PolicyAction::List(args) => &args.target,

@@ -229,7 +229,10 @@ async fn run(
         Command::Record(args) => record::record(client, args, json, out).await,
         Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
         Command::Cluster(args) => members::ask(client, &args.action, json, out).await,
-        Command::Mirror(args) => mirror::status(client, &args.target, json, out).await,
+        Command::Mirror(args) if args.accept => {
+            mirror::accept(client, &args.store.target, json, out).await
+        }
+        Command::Mirror(args) => mirror::status(client, &args.store.target, json, out).await,
         Command::Attach(args) => attach::attach(client, args, json, out).await,
         Command::Fetch(args) => fetch::fetch(client, args, json, out).await,
         Command::Attachments(args) => attachments::attachments(client, &args, json, out).await,

@@ -1,7 +1,8 @@
-//! `mirror`: prints the health of a mirror.
+//! `mirror`: prints the health of a mirror, or accepts its new source.
 
 use dhlrs::{Error, StoreHandle};
 use dhlrs_bag::Bag;
+use dhlrs_bag::formats::text_to_json;
 use dhlrs_path::Path;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::status_view::{MirrorView, STATUS};
@@ -26,6 +27,21 @@ pub(crate) async fn asked(
     // A rule store also responds to this status request, with different fields. A parse error thus means "not a
     // mirror".
     Ok(shown.and_then(|shown| Some((shown.root().to_type().ok()?, shown))))
+}
+
+pub(crate) async fn accept(
+    client: &Client,
+    target: &StoreTarget,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(target);
+    store.accept_source().timeout(client.timeout()).await?;
+    if json {
+        let address = text_to_json(&store.address().to_string());
+        out.line(&format!(r#"{{"address":{address}}}"#))?;
+    }
+    Ok(Exit::Done)
 }
 
 pub(crate) async fn status(

@@ -1,6 +1,7 @@
 //! `backup`, `restore` and `--keep-history`.
 
 mod content;
+mod older_copies;
 mod reactions;
 mod under_load;
 
@@ -189,12 +190,13 @@ fn a_backup_begins_one_incarnation_and_has_the_key_the_rules_and_the_files() {
     world.file("none.rules", "");
     let options = "--store main --store alarms=rules:none.rules";
     let host = Host::on(world, "data", options);
+    // Restarts keep the first 8 digits.
     let incarnation = |host: &Host| {
         host.run("dhlrs add //main/n 1 --json")
             .ok()
             .split_once("incarnation")
             .unwrap()
-            .1
+            .1[3..11]
             .to_owned()
     };
     let (key, first) = (host.node.key.clone(), incarnation(&host));

@@ -132,7 +132,7 @@ async fn acknowledged_writes_exist_exactly_once_after_a_restart() {
     drop((near, at_a));
     let _a = start(&url);
     let again = revision(&through_b).await;
-    assert_eq!(again.incarnation, before.incarnation);
+    assert!(again.incarnation.continues(before.incarnation));
     assert!(again.number >= newest, "{again} is before {newest}");
 
     // The writers that are two hops away continue in the same session.

@@ -6,7 +6,7 @@ use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::hook::{Hook, response};
-use crate::world::{Done, Server, World, free_url};
+use crate::world::{Server, World, free_url};
 
 /// Starts `NAME/p`. `words` are separated by spaces.
 pub(crate) fn serve(world: &World, name: &str, words: &str) -> Server {
@@ -356,29 +356,6 @@ fn a_mirror_follows_over_nats() {
     hub.dhlrs(&world, &["set", "//main/n", "2"]).ok();
     until_shown(&world, &edge, "//copy/n", "2");
     assert_eq!(status(&world, &edge, "//copy")["full_copies"], 1);
-}
-
-#[test]
-fn a_mirror_takes_a_full_copy_of_an_original_that_went_back() {
-    let (world, url) = (World::new(), free_url());
-    let edge = serve(
-        &world,
-        "edge",
-        &format!("--listen {url} --store copy=mirror:hub/p/main"),
-    );
-    let start = || serve(&world, "hub", &format!("--connect {url}"));
-    start().terminate();
-    Done::of(world.shell("cp -r hub backup").spawn().unwrap()).ok();
-    let hub = start();
-    hub.dhlrs(&world, &["set", "//main/lost", "1"]).ok();
-    until_shown(&world, &edge, "//copy/lost", "1");
-    hub.terminate();
-    Done::of(world.shell("rm -r hub; mv backup hub").spawn().unwrap()).ok();
-    let _hub = start();
-    until("a full copy", || {
-        edge.dhlrs(&world, &["get", "//copy/lost"]).code == 1
-    });
-    assert!(edge.terminate().err.contains("is behind its mirror"));
 }
 
 #[test]

@@ -40,14 +40,17 @@ fn a_store_without_any_log_file_is_damaged() {
 fn without_its_newest_log_file_a_store_begins_one_new_incarnation() {
     let world = World::new();
     let (dir, first) = written(&world);
-    // The incarnation of a write, and whether the node has warned.
+    // The digits of a write's incarnation that restarts keep, and whether the node has warned.
     let run = || {
         let server = world.serve(&["--name", "m/p", "--data", &dir]);
         let told = server.dhlrs(&world, &["set", "//main/b", "4", "--json"]);
         let told: serde_json::Value = serde_json::from_str(&told.ok()).unwrap();
         let log = server.terminate().err;
         let warned = log.contains("the newest log file is missing");
-        (told["incarnation"].to_string(), warned)
+        (
+            told["incarnation"].as_str().unwrap()[..8].to_owned(),
+            warned,
+        )
     };
     // A start joins a small file with the next one, so only a large one stays beside it.
     let server = world.serve(&["--name", "m/p", "--data", &dir]);

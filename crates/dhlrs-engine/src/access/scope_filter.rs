@@ -88,6 +88,7 @@ impl Sight {
             | Reply::IsResolved(_)
             | Reply::IsReplica(_)
             | Reply::Gap(_)
+            | Reply::Probed(_)
             | Reply::ChangeLog(_)
             | Reply::SignedAttributions(_)
             | Reply::Page(_)

@@ -10,7 +10,7 @@ use dhlrs_wire::{
 use crate::port::{CallId, Output};
 use crate::requests::Router;
 use crate::requests::origin::Requester;
-use stream::{Piece, Stream};
+use stream::Stream;
 
 mod stream;
 
@@ -129,17 +129,6 @@ impl Watches {
                 router.out.push(Output::Answer { call, result });
             }
             Err(refusal) if can_resume(refusal.kind()) => stream.pause(router.now),
-            // The store no longer keeps the last delivered revision, but may still keep all later revisions: resume
-            // without the check.
-            Err(refusal)
-                if stream.is_checking
-                    && matches!(refusal.kind(), RefusalKind::Compacted { oldest }
-                        if stream.next.is_some_and(|next| next.incarnation == oldest.incarnation
-                            && next.number >= oldest.number)) =>
-            {
-                stream.seen = None;
-                stream.retry_at_ms = Some(router.now.monotonic_ms);
-            }
             Err(refusal) => {
                 let delivery = match stream.lag(refusal.kind()) {
                     // No revision was missed, so the caller needs no report.
@@ -169,15 +158,11 @@ impl Watches {
         };
         match delivery {
             Delivery::Changes(piece) => {
-                match stream.recognise(&piece) {
-                    Piece::New => {}
-                    Piece::Seen => return,
-                    Piece::Other => {
-                        self.end(call);
-                        let refusal = another_history(piece.revision);
-                        let delivery = Delivery::Ended(Box::new(refusal));
-                        return router.out.push(Output::Deliver { call, delivery });
-                    }
+                if stream.has_lost_part(piece.revision) {
+                    self.end(call);
+                    let refusal = another_history(piece.revision);
+                    let delivery = Delivery::Ended(Box::new(refusal));
+                    return router.out.push(Output::Deliver { call, delivery });
                 }
                 if let Some(piece) = stream.advance(piece) {
                     router.out.push(Output::Deliver {
@@ -186,12 +171,17 @@ impl Watches {
                     });
                 }
             }
-            Delivery::Lagged { revisions, next } => {
+            Delivery::Lagged {
+                next: number,
+                incarnation,
+                ..
+            } => {
+                let next = Revision {
+                    incarnation,
+                    number,
+                };
                 if stream.live.is_some() || stream.passed_by(next) {
-                    router.out.push(Output::Deliver {
-                        call,
-                        delivery: Delivery::Lagged { revisions, next },
-                    });
+                    router.out.push(Output::Deliver { call, delivery });
                 }
             }
             Delivery::Ended(refusal)
@@ -268,10 +258,7 @@ impl Watches {
 }
 
 fn another_history(there: Revision) -> Refusal {
-    let message = format!(
-        "revision {} of the store differs from the one that this watch has received: was a backup restored?",
-        there.number
-    );
+    let message = "the store lacks the revision of which this watch has received a part: was a backup restored?";
     Refusal::new(RefusalKind::Compacted { oldest: there }, message)
 }
 

@@ -262,6 +262,8 @@ impl Step<'_> {
             | Request::Checkpoint
             | Request::IsReplica
             | Request::Gap(_)
+            | Request::Probe(_)
+            | Request::AcceptSource
             | Request::ChangeLog(_)
             | Request::SignedAttributions(_)
             | Request::IsResolved { .. }

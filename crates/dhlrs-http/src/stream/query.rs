@@ -68,7 +68,7 @@ impl Results {
         let hits = self.followed.next_search().await?;
         let revision = hits.revision;
         let last = self.last.replace(revision);
-        if last.is_some_and(|last| last.incarnation != revision.incarnation) {
+        if last.is_some_and(|last| !revision.incarnation.continues(last.incarnation)) {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
                 "the store's revision history has restarted (new incarnation): subscribe again",

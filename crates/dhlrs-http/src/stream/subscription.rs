@@ -144,13 +144,7 @@ impl Subscription {
                 {
                     None
                 }
-                WatchEvent::Lagged { next, .. } => {
-                    let before = self.watch.from().map(|from| Revision {
-                        number: next.saturating_sub(1),
-                        ..from
-                    });
-                    self.restart("gap", before).await?
-                }
+                WatchEvent::Lagged { .. } => self.restart("gap", self.watch.last_missed()).await?,
                 WatchEvent::Ended(refusal) => return Err(Error::from(refusal).into()),
             };
             if event.is_some() {
@@ -166,11 +160,15 @@ impl Subscription {
     ) -> Result<Option<Event>, Failure> {
         let revision = changes.revision;
         match self.state_at {
-            Some(at) if at.incarnation != revision.incarnation => {
+            Some(at) if !revision.incarnation.continues(at.incarnation) => {
                 return Err(Failure::refused(
                     RefusalKind::Unavailable,
                     "the store's revision history has restarted (new incarnation): subscribe again",
                 ));
+            }
+            // The store has restarted, and may have gone back to before the state.
+            Some(at) if at.incarnation != revision.incarnation && revision.number <= at.number => {
+                return self.restart("gap", Some(revision)).await;
             }
             Some(at) if revision.number < at.number => return Ok(None),
             // A resolved value creates no revision, so it may be newer than the state.

@@ -96,10 +96,18 @@ pub(super) fn body_within(body: impl Into<Bytes>, bytes_max: usize) -> Bytes {
     }
 }
 
-/// Whether this store published the record in its current lifetime, which spans power cuts. Other
-/// records may come from a different node with the same name.
-pub(super) fn is_of_life(record: &Record, revision: Revision) -> bool {
-    incarnation(record).is_some_and(|earlier| revision.incarnation.continues(earlier))
+/// Whether the record comes from a revision in the store's history, whose incarnations have these `ends`. Other records come
+/// from revisions that the store has lost, or from a different node with the same name.
+pub(super) fn is_of_history(record: &Record, ends: &[Revision]) -> bool {
+    let number = record
+        .header("id")
+        .and_then(|id| id.split('/').nth(1)?.parse::<u64>().ok());
+    incarnation(record)
+        .zip(number)
+        .is_some_and(|(incarnation, number)| {
+            let end = ends.iter().rfind(|end| end.incarnation == incarnation);
+            end.is_some_and(|end| number <= end.number)
+        })
 }
 
 /// The incarnation in the id of a record.

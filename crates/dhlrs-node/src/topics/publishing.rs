@@ -101,8 +101,6 @@ impl<'a> Session<'a> {
                 None => tokio::time::sleep(Duration::from_millis(WAIT_MS)).await,
             }
         };
-        let revision = published.borrow().revision.number;
-        let opened_at = *progress.opened_at.get_or_insert(revision);
         let topic = task.open(Keeps::Publication).await?;
         if is_replicated && cursor.differs && !progress.has_topic {
             task.meet_neighbours().await;
@@ -127,7 +125,7 @@ impl<'a> Session<'a> {
             check_at: Instant::now(),
             read_at: Instant::now() + READ_EVERY_MIN,
         };
-        session.look(progress.has_topic, opened_at).await?;
+        session.look(progress.has_topic).await?;
         Ok(session)
     }
 
@@ -140,8 +138,9 @@ impl<'a> Session<'a> {
     }
 
     /// Inspects the topic for a rollback, for records that arrived without being acknowledged, and for other writers.
-    /// `opened_at` is the store's revision when it opened.
-    async fn look(&mut self, has_topic: bool, opened_at: u64) -> Result<(), End> {
+    async fn look(&mut self, has_topic: bool) -> Result<(), End> {
+        let ends = self.task.with_store(|store| Some(store.incarnation_ends()));
+        let ends = ends.await?.unwrap_or_default();
         let known = self.cursor.position.as_deref().map(str::parse::<Position>);
         let known = known.and_then(Result::ok);
         let look = match &known {
@@ -149,7 +148,7 @@ impl<'a> Session<'a> {
             None => Look::RolledBack,
         };
         let (Look::Stands(_), Some(at)) = (look, known) else {
-            return self.look_at_end().await;
+            return self.look_at_end(&ends).await;
         };
         self.last = at.clone();
         let mut records = self.topic.read(ReadFrom::After(at)).await?;
@@ -162,13 +161,9 @@ impl<'a> Session<'a> {
                     self.last.advance(&position);
                     match record.header("source") {
                         Some(source)
-                            if source == self.source
-                                && event::is_of_life(&record, self.revision(0)) =>
+                            if source == self.source && event::is_of_history(&record, &ends) =>
                         {
                             let number = event::own_number(&record);
-                            // A backup was restored, so revision numbers are being reused.
-                            let is_later = |(revision, _): (u64, u64)| revision > opened_at;
-                            is_restored |= !has_topic && number.is_some_and(is_later);
                             // A former leader has appended stale records after newer values.
                             self.cursor.differs |= is_strong
                                 && number.is_none_or(|(revision, _)| revision <= published);
@@ -219,7 +214,7 @@ impl<'a> Session<'a> {
     }
 
     /// Continues at the end of a topic that is new to the store, or has lost the cursor's position.
-    async fn look_at_end(&mut self) -> Result<(), End> {
+    async fn look_at_end(&mut self, ends: &[Revision]) -> Result<(), End> {
         self.cursor.differs = true;
         self.last = self.topic.newest().await?;
         let is_new = self.cursor.position.is_none();
@@ -242,9 +237,7 @@ impl<'a> Session<'a> {
                     ));
                 }
                 // Part of the backlog has reached the topic, but the cursor does not record that.
-                Some(source)
-                    if source == self.source && event::is_of_life(record, self.revision(0)) =>
-                {
+                Some(source) if source == self.source && event::is_of_history(record, ends) => {
                     if let Some(number) = event::own_number(record).filter(|_| !self.is_kafka()) {
                         self.has_upto(number);
                     }

@@ -80,7 +80,7 @@ async fn a_node_starts_on_a_full_disk_after_a_power_cut_and_serves_reads() {
     assert!(here.set("level", 2).await.is_err());
     assert_eq!(value(&here, "level").await, Some(1.into()));
     let shown = node.status_of(None).await.unwrap().stores[0].revision;
-    assert_ne!(shown.incarnation, written.revision.incarnation);
+    assert!(shown.incarnation.continues(written.revision.incarnation));
 
     disk.set_capacity_bytes(None);
     until_async("room", || async { here.set("flow", 3).await.is_ok() }).await;
@@ -88,7 +88,7 @@ async fn a_node_starts_on_a_full_disk_after_a_power_cut_and_serves_reads() {
     let node = gateway(&after_power_cut(&disk)).await;
     assert_eq!(value(&store(&node, "far"), "level").await, Some(1.into()));
     let last = node.status_of(None).await.unwrap().stores[0].revision;
-    assert_eq!(last.incarnation, shown.incarnation);
+    assert!(last.incarnation.continues(shown.incarnation));
 }
 
 #[tokio::test]

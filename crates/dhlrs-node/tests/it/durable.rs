@@ -30,7 +30,12 @@ async fn a_restart_keeps_the_tree_the_revisions_and_the_sessions() {
         }
     })
     .await;
-    assert_eq!(second.revision.incarnation, first.revision.incarnation);
+    assert!(
+        second
+            .revision
+            .incarnation
+            .continues(first.revision.incarnation)
+    );
     assert_eq!(second.revision.number, first.revision.number + 1);
     assert_eq!(value(&store(&far, "far"), "a.b").await, Some("kept".into()));
     let sessions = far.status_of(None).await.unwrap().stores[0].sessions;
@@ -50,7 +55,7 @@ async fn a_backup_that_was_put_back_begins_a_new_incarnation() {
     far.shutdown().await;
     let far = start(mesh.durable("far", &disk).restored(true)).await;
     let second = store(&far, "far").set("x", 2).await.unwrap().revision;
-    assert_ne!(second.incarnation, first.incarnation);
+    assert!(!second.incarnation.continues(first.incarnation));
 }
 
 #[tokio::test]

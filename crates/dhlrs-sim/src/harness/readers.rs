@@ -73,7 +73,7 @@ impl Readers {
     ) -> Result<(), String> {
         let (place, number) = (node.0, revision.number);
         if let Some(before) = self.newest.insert(node, revision) {
-            let is_new = before.incarnation != revision.incarnation;
+            let is_new = !revision.incarnation.continues(before.incarnation);
             match (self.anew.remove(&node), is_new) {
                 (false, true) => {
                     return Err(format!("n{place} has another incarnation after a crash"));
@@ -168,7 +168,9 @@ impl Readers {
                 }
                 Ok(Told::Changes(node, changes))
             }
-            Delivery::Lagged { revisions, next } if self.tiny_window => {
+            Delivery::Lagged {
+                revisions, next, ..
+            } if self.tiny_window => {
                 if due + revisions != *next || *revisions == 0 {
                     return Err(format!("lagged by {revisions} from {due} to {next}"));
                 }

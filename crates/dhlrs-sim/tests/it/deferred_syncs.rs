@@ -133,7 +133,7 @@ fn readings_lost_in_crashes(seed: u64) -> usize {
             cluster.run_until(SYNC_MS, |cluster| arrived(cluster) > known);
         }
         let crash_ms = cluster.now_ms();
-        let incarnation = plant.revision(GATEWAY).incarnation;
+        let revision = plant.revision(GATEWAY);
         plant.restart(victim, loss);
 
         let may_lose = victim == GATEWAY && loss != Loss::Process;
@@ -144,10 +144,13 @@ fn readings_lost_in_crashes(seed: u64) -> usize {
             );
             hot.remove(&name);
         }
-        let next = plant.revision(GATEWAY).incarnation;
-        assert!(next.continues(incarnation), "seed {seed}");
-        assert!(next == incarnation || may_lose, "seed {seed}");
-        assert!(next != incarnation || kept.len() == before, "seed {seed}");
+        let next = plant.revision(GATEWAY);
+        assert!(
+            next.incarnation.continues(revision.incarnation),
+            "seed {seed}"
+        );
+        assert!(next.number >= revision.number || may_lose, "seed {seed}");
+        assert!(next != revision || kept.len() == before, "seed {seed}");
     }
     plant.world.cluster.run_for(90_000);
 

@@ -103,7 +103,9 @@ impl World {
         let deliveries = &self.cluster.call(call).unwrap().deliveries;
         let line = |delivery: &Delivery| match delivery {
             Delivery::Changes(piece) => piece.revision.number.to_string(),
-            Delivery::Lagged { revisions, next } => format!("L{revisions}>{next}"),
+            Delivery::Lagged {
+                revisions, next, ..
+            } => format!("L{revisions}>{next}"),
             Delivery::Ended(refusal) => format!("E{:?}", refusal.kind()),
         };
         deliveries.iter().map(line).collect()

@@ -2,7 +2,7 @@
 //!
 //! Gaps are stored as the cursor of a non-existent topic.
 
-use dhlrs_wire::Incarnation;
+use dhlrs_wire::{Incarnation, Revision};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +27,18 @@ pub(crate) struct Gaps {
     pub(crate) source: Option<Incarnation>,
     /// The incarnation of the target. `None`: the target has not answered a write yet.
     pub(crate) target: Option<Incarnation>,
+    /// The newest revision of the target that has acknowledged a change, as of the logged cursor. `None`: there is none.
+    pub(crate) seen: Option<Revision>,
+    /// The last loss of this store that a probe has found. Its gap is reported only once.
+    pub(crate) lost: Option<Loss>,
+}
+
+/// A revision that the target of a forward has received, and its source has lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Loss {
+    pub(crate) revision: Revision,
+    /// The number of the source's revision when it found the loss.
+    pub(crate) found_at: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

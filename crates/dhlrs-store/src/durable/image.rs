@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
 use crate::durable::deadline::Deadline;
 use crate::durable::entry::{push_piece, split_piece};
+use crate::durable::lineage::Lineage;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
@@ -33,6 +34,7 @@ pub(crate) const CHUNK_BYTES_MAX: usize = 4 << 20;
 pub struct Image {
     pub(crate) revision: u64,
     pub(crate) incarnation: Incarnation,
+    pub(crate) lineage: Lineage,
     pub(crate) sessions: Vec<SessionImage>,
     /// The sessions that were open at a power cut.
     pub(crate) interrupted: Vec<SessionId>,
@@ -102,6 +104,7 @@ pub(crate) enum Part {
     /// This session was open at a power cut.
     Interrupted(SessionId),
     KeyedInSeries(StoredKey),
+    Lineage(Box<Lineage>),
 }
 
 impl Image {
@@ -147,6 +150,7 @@ impl Image {
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
         let mut parts = std::iter::once(head)
+            .chain([Part::Lineage(Box::new(self.lineage.clone()))])
             .chain(sessions)
             .chain(self.interrupted.iter().copied().map(Part::Interrupted))
             .chain(self.keys.iter().map(|key| match key.series {

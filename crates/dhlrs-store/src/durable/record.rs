@@ -7,7 +7,7 @@ use dhlrs_feed::{
     StoreId,
 };
 use dhlrs_identity::PublicKey;
-use dhlrs_wire::{DraftCause, Incarnation};
+use dhlrs_wire::{DraftCause, Incarnation, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardId, TopicCursor};
@@ -26,7 +26,7 @@ pub const RECORD_BYTES_MAX: usize = 4 << 20;
 /// cursors.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Record {
-    /// A new incarnation of the log begins. Sessions are forgotten, and revisions continue.
+    /// The log is new, or was restored, and begins another history. Sessions are forgotten, and revisions continue.
     Incarnation(Incarnation),
     /// A change, with the answer to the request that caused it.
     Change {
@@ -130,11 +130,19 @@ pub(crate) enum Record {
     Keyed(KeyedWrite),
     /// The deadlines that the preceding write in the same commit group has set or cleared.
     Deadlines(Vec<(NodeId, Option<Deadline>)>),
-    /// A new incarnation begins after a possible power cut. The incarnation contains all synced data, so incoming and
-    /// outgoing forwards continue.
+    /// Like `Succeeded`, after a power cut that may have lost acknowledged counters of sessions.
     Continued(Incarnation),
     /// Like `Keyed`, for a key of a series.
     KeyedInSeries(StoredKey),
+    /// The current incarnation ends, and this one makes the following revisions.
+    Succeeded(Incarnation),
+    /// An incoming forward has sent changes up to this revision of its source.
+    Received {
+        forward: ForwardId,
+        revision: Revision,
+    },
+    /// The origin of the store at a mirror's first address. `None`: the mirror follows any store there.
+    MirroredOrigin(Option<Incarnation>),
 }
 
 impl From<StoredKey> for Record {

@@ -9,6 +9,7 @@ use dhlrs_wire::Incarnation;
 use crate::config::Replication;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
 use crate::durable::image::{Part, parts};
+use crate::durable::lineage::Lineage;
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
@@ -26,6 +27,7 @@ use crate::state::session::Sessions;
 #[derive(Debug, Default)]
 pub(crate) struct ImageReader {
     head: Option<(u64, Incarnation)>,
+    lineage: Lineage,
     sessions: Sessions,
     keys: Keys,
     deadlines: Deadlines,
@@ -76,6 +78,7 @@ impl ImageReader {
                 Part::Deadline(id, deadline) => self.deadlines.set(id, Some(deadline), 0),
                 Part::Keyed(write) => self.keys.restore(write.into(), 0),
                 Part::KeyedInSeries(key) => self.keys.restore(key, 0),
+                Part::Lineage(lineage) => self.lineage = *lineage,
                 Part::Session(session) => self.sessions.restore(session),
                 Part::Interrupted(session) => _ = self.sessions.interrupted.insert(session),
                 Part::Forward(id, cursor) => {
@@ -137,6 +140,7 @@ impl ImageReader {
                 })?;
                 head.revision = revision;
                 head.incarnation = Some(incarnation);
+                head.lineage = std::mem::take(&mut self.lineage);
                 head.keys = std::mem::take(&mut self.keys);
                 head.sessions = std::mem::take(&mut self.sessions);
                 head.forwards = std::mem::take(&mut self.forwards);

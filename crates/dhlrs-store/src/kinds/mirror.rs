@@ -176,6 +176,9 @@ impl Mirror {
             .filter(|new| *new != self.options)
         {
             state.log(&Record::Mirror(options.clone()));
+            if options.addresses.first() != self.options.addresses.first() {
+                state.log_and_replay(Record::MirroredOrigin(None));
+            }
             *self = *self.with_options(options);
         }
         // The wall clock may have been set back.

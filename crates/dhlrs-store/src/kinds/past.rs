@@ -202,10 +202,13 @@ pub struct PastStore {
 impl PastStore {
     #[must_use]
     pub fn revision(&self) -> Revision {
-        Revision {
-            incarnation: self.head.incarnation(),
-            number: self.head.revision,
-        }
+        self.head.revision_at(self.head.revision)
+    }
+
+    /// Whether the store has gone through this revision on its way to this state.
+    #[must_use]
+    pub fn has_revision(&self, revision: Revision) -> bool {
+        self.head.has_revision(revision)
     }
 
     /// Returns the last revision that had a bag node at the reader's path.

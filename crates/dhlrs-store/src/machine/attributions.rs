@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{DraftsRequest, Request, Revision};
+use dhlrs_wire::{DraftsRequest, Request};
 
 use crate::kinds::Kind;
 use crate::kinds::replicated::queries::drafts::APPLY_REASON;
@@ -124,10 +124,7 @@ impl Store {
                 }
             }
             Some(Writer::AfterRevision(principal, before)) if state.head.revision > before => {
-                let revision = Revision {
-                    incarnation: state.head.incarnation(),
-                    number: before + 1,
-                };
+                let revision = state.head.revision_at(before + 1);
                 let bytes = state
                     .attributions
                     .note_revision(revision, &principal, now.wall_ms);

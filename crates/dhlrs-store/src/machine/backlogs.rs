@@ -1,13 +1,17 @@
 //! The calls that configure, show and repair the backlogs of forwards and publications.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{BacklogAction, BacklogReport, GapNotice, Reply};
+use dhlrs_wire::{
+    BacklogAction, BacklogReport, Extra, ForwardProbe, GapNotice, Intent, ProbeAnswer, Reply,
+};
 
 use crate::config::outlets::OutletOptions;
+use crate::durable::cursor::ForwardId;
+use crate::durable::record::Record;
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
-use crate::request::RequestId;
-use crate::serving::forward::reported_gaps;
+use crate::request::{Caller, RequestId};
+use crate::serving::forward::{named, reported_gaps};
 
 impl Store {
     /// Sets the backlogs' size limit and spool, and lets the store report gaps instead of stopping. Call it once, after
@@ -30,6 +34,44 @@ impl Store {
         }
     }
 
+    /// Answers the probe of an incoming forward.
+    pub(super) fn take_probe(
+        &mut self,
+        id: RequestId,
+        caller: &Caller,
+        probe: &ForwardProbe,
+        out: &mut Outputs,
+    ) {
+        if !self.judges(id, out) || !self.state.takes_more(id, out) {
+            return;
+        }
+        let head = &self.state.head;
+        let answer = ProbeAnswer {
+            incarnation: head.incarnation(),
+            lacks_seen: probe.seen.is_some_and(|seen| !head.has_revision(seen)),
+            received: head.lineage.received(&incoming_id(caller, probe.forward)),
+        };
+        // A deposed leader lacks revisions too. With a record, the answer waits for a quorum.
+        if answer.lacks_seen && self.kind.strong().is_some() {
+            self.state.log(&Record::Materialised(Vec::new()));
+        }
+        self.state
+            .tickets
+            .answer(id, Ok(Reply::Probed(Box::new(answer))));
+    }
+
+    /// Keeps the revision of its source that an incoming forward announces in a message.
+    pub(super) fn note_forwarded(&mut self, caller: &Caller, intent: &Intent) {
+        let Some(&Extra::Forwarded { forward, revision }) = intent.extras.first() else {
+            return;
+        };
+        let forward = incoming_id(caller, forward);
+        if self.state.head.lineage.received(&forward) != Some(revision) {
+            self.state
+                .log_and_replay(Record::Received { forward, revision });
+        }
+    }
+
     pub(super) fn ask_backlogs(
         &mut self,
         now: Time,
@@ -48,4 +90,9 @@ impl Store {
             self.state.tickets.answer(id, result);
         }
     }
+}
+
+fn incoming_id(caller: &Caller, forward: [u8; 8]) -> ForwardId {
+    let name = [&forward, caller.source.as_str().as_bytes()].concat();
+    named("dhlrs incoming forward 1", name)
 }

@@ -56,8 +56,8 @@ impl Store {
         }
     }
 
-    /// Begins a successor incarnation after a power cut, unless the log already contains it. A new incarnation is
-    /// needed because readers may have seen lost revisions whose numbers will now be reused.
+    /// Logs a power cut, unless the log already contains it. The record interrupts the sessions, which may have lost
+    /// acknowledged counters.
     pub(super) fn begin_after_power_cut(&mut self, out: &mut Outputs) {
         let state = &mut self.state;
         // Other store kinds leave records unsynced only if those records are safe to lose.
@@ -65,13 +65,12 @@ impl Store {
             return;
         }
         if state.begins.is_none() {
-            self.serving.watches.begin_history(state.head.revision);
             out.push(Output::Warning(format!(
                 "a power cut may have lost writes that were not synced: the store begins a new incarnation after revision {}",
                 state.head.revision
             )));
         }
-        let successor = state.head.incarnation().successor(state.random());
+        let successor = state.head.draw_successor(&mut state.names);
         let incarnation = *state.begins.get_or_insert(successor);
         state.log_and_replay(Record::Continued(incarnation));
     }

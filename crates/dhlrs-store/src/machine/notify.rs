@@ -120,11 +120,15 @@ impl Store {
         self.serving
             .forwards
             .take(&self.state.head, &changes, trees.as_ref());
-        let incarnation = self.state.head.incarnation();
         let replaced = (replaced_before, self.serving.reads.replaced);
-        self.serving
-            .watches
-            .take(incarnation, changes, lost.departed, inside, replaced, out);
+        self.serving.watches.take(
+            &self.state.head,
+            changes,
+            lost.departed,
+            inside,
+            replaced,
+            out,
+        );
     }
 
     /// Whether another replica executes the writes of this trigger. The replica that made the change executes them,

@@ -10,6 +10,17 @@ use crate::serving::forward::missing_changes::{Lacking, TopicFinding, Unpublishe
 use crate::serving::forward::publishing::Publication;
 
 impl Store {
+    /// Returns the last revision of each incarnation in the store's history, the oldest first.
+    #[must_use]
+    pub fn incarnation_ends(&self) -> Vec<dhlrs_wire::Revision> {
+        let head = &self.state.head;
+        let current = dhlrs_wire::Revision {
+            incarnation: head.incarnation(),
+            number: head.revision,
+        };
+        head.lineage.ended().chain([current]).collect()
+    }
+
     /// Sets the publications of the store. Call it once, before the log is read. Publications are numbered from 0 in this
     /// order.
     ///

@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{ChangesAnswer, Refusal, RefusalKind, Reply, Revision};
+use dhlrs_wire::{ChangesAnswer, Incarnation, Refusal, RefusalKind, Reply, Revision};
 
 use crate::kinds::Kind;
 use crate::kinds::ruled::has_stopped_rule;
@@ -89,12 +89,7 @@ impl Store {
     ) {
         let mirrors = self.mirrors_behind(&question.path);
         if let Some(why) = self.why_no_answer(now, &question) {
-            let is_behind = self.is_open() && self.is_complete() && self.is_behind(&question);
-            let reply = Reply::NoChangesYet {
-                why,
-                is_behind,
-                mirrors,
-            };
+            let reply = Reply::NoChangesYet { why, mirrors };
             return out.push(Output::Answer {
                 id,
                 result: Ok(reply),
@@ -104,6 +99,9 @@ impl Store {
         let published = &self.state.published;
         let answer = ChangesAnswer {
             revision: self.revision(),
+            origin: self.origin(),
+            is_strong: self.kind.strong().is_some(),
+            is_refilled: self.is_refilled(now, &question.path),
             is_full: changed.is_none(),
             held_ms,
             age_ms: self
@@ -127,20 +125,35 @@ impl Store {
 
     /// Returns the changes since the poll's revision. `None`: the mirror needs a full copy.
     fn changed_rows(&self, question: &Question) -> Option<RegionRows> {
-        let own = self.revision();
-        let since = question
-            .since
-            .filter(|since| since.incarnation == own.incarnation)?;
+        let since = question.since.filter(|since| {
+            since.number <= self.state.published.revision && self.state.head.has_revision(*since)
+        })?;
         let skipped = usize::from(MirrorFault::SinceTooHigh.is_planted());
         let revisions = self.serving.watches.after(since.number)?.skip(skipped);
         let tree = self.state.published.tree.clone();
         Some(RegionRows::changed(tree, &question.path, revisions))
     }
 
-    fn is_behind(&self, question: &Question) -> bool {
-        let own = self.revision();
-        (question.since)
-            .is_some_and(|since| since.incarnation == own.incarnation && since.number > own.number)
+    /// Returns the incarnation by which a mirror recognises this store. `None`: the store has no log.
+    fn origin(&self) -> Option<Incarnation> {
+        let head = &self.state.head;
+        self.state
+            .config
+            .logged
+            .then(|| head.lineage.origin.unwrap_or(head.incarnation()))
+    }
+
+    /// Lets a mirror follow the store that has replaced its source.
+    pub(super) fn accept_source(&mut self, id: RequestId, out: &mut Outputs) {
+        let Kind::Mirror(mirror) = &mut self.kind else {
+            let message = format!("store {} is not a mirror", self.state.config.name);
+            let result = Err(Refusal::new(RefusalKind::Unsupported, message));
+            return out.push(Output::Answer { id, result });
+        };
+        if self.state.takes_more(id, out) {
+            mirror.accept_source(&mut self.state);
+            self.state.tickets.answer(id, Ok(Reply::Done));
+        }
     }
 
     /// Returns why a mirror must not copy the published tree, or `None` if copying is allowed.
@@ -153,9 +166,6 @@ impl Store {
             Kind::Strong(_) if !self.is_complete() => "waits for its first members",
             Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
-            }
-            _ if self.is_behind(question) => {
-                "is behind its mirror, for example because a backup was restored"
             }
             _ => &self.why_not_current(now, question)?,
         };

@@ -180,6 +180,9 @@ impl Store {
         } else if self.state.follows_power_cut {
             self.begin_after_power_cut(out);
         }
+        if self.state.begins != self.state.head.incarnation {
+            self.state.head.plan_successor(&mut self.state.names);
+        }
         // The driver has synced every record that it has read. The records written while opening are synced immediately
         // too.
         self.state.tickets.unsynced = None;

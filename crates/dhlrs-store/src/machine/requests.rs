@@ -136,6 +136,8 @@ impl Store {
                 self.ask_backlogs(now, id, action, target.as_deref(), out)
             }
             Request::Gap(notice) => self.take_gap_notice(id, &notice, out),
+            Request::Probe(probe) => self.take_probe(id, caller, &probe, out),
+            Request::AcceptSource => self.accept_source(id, out),
             Request::Attributions(events) => ask_kind(self, KindRequest::Attributions(events), out),
             Request::SignedAttributions(wanted) => {
                 ask_kind(self, KindRequest::SignedAttributions(wanted), out)

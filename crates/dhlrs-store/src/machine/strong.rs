@@ -217,6 +217,8 @@ impl Store {
         if self.state.head.incarnation.is_none() {
             let incarnation = self.state.new_incarnation();
             self.state.log_and_replay(Record::Incarnation(incarnation));
+        } else {
+            self.state.head.plan_successor(&mut self.state.names);
         }
         self.forwarding().take_over(out);
         self.update_outlets(out);
@@ -329,9 +331,10 @@ impl Store {
             }
         }
         serving.forwards.note_replayed(&state.head);
-        match before.is_some() && before != state.head.incarnation {
-            true => self.begin_history(now, out),
-            false => self.publish_head(now, out),
+        if before.is_some_and(|before| !state.head.incarnation().continues(before)) {
+            self.begin_history(now, out);
+        } else {
+            self.publish_head(now, out);
         }
         Ok(())
     }
@@ -415,6 +418,7 @@ impl Store {
         let mut head = Head {
             bag: Bag::from(published.tree.clone()),
             revision: published.revision,
+            lineage: self.state.head.lineage.clone(),
             sessions: self.state.head.sessions.clone(),
             ..Head::default()
         };

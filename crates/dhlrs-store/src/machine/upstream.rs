@@ -65,7 +65,7 @@ impl Store {
     pub(super) fn why_not_current(&self, now: Time, question: &Question) -> Option<String> {
         let has_other_copy = question
             .since
-            .is_some_and(|since| since.incarnation != self.revision().incarnation);
+            .is_some_and(|since| !self.revision().incarnation.continues(since.incarnation));
         let doubt = |currency, revision| {
             match currency {
             Currency::Current => None,
@@ -73,7 +73,7 @@ impl Store {
             Currency::FilledAt(_) | Currency::Refilling => Some("is still fetching its data from another replica"),
             Currency::Unproven => has_other_copy.then_some(
                 "is new to the mirror, and has not caught up with another replica: connect it to another replica. \
-                 If no other replica exists, write to it, restart its node, and wait 30 s",
+                 If no other replica exists, use `dhlrs mirror STORE --accept`",
             ),
             Currency::CutOff => Some("has no quorum at this member"),
         }
@@ -111,6 +111,17 @@ impl Store {
                 )
             }
         }
+    }
+
+    /// Whether a path has all its data from replicas that have received the whole history of a peer.
+    pub(super) fn is_refilled(&self, now: Time, path: &Path<'_>) -> bool {
+        let is_filled = |store: &Upstream| matches!(store.currency, Currency::FilledAt(_));
+        let upstream = &self.serving.questions.upstream;
+        let mut sources = self.sources_of(path).peekable();
+        if sources.peek().is_none() {
+            return is_filled(&self.as_upstream(now));
+        }
+        sources.all(|source| upstream.get(&source.store).is_some_and(is_filled))
     }
 
     /// Returns the sources from which a path of a rule store is derived.

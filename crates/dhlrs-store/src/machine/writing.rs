@@ -67,6 +67,7 @@ impl Store {
                 }
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
+                self.note_forwarded(caller, intent);
                 let result = self.execute(now, caller, intent, session);
                 self.note_lock_write(&intent.extras, &result, out);
                 self.warn_of_equal_value(intent, &result, out);
@@ -77,6 +78,8 @@ impl Store {
                 self.state.tickets.answer(id, result);
             }
             Admission::Answered { ticket, result } => {
+                // The rest of the request may be new.
+                self.note_forwarded(caller, intent);
                 self.state.tickets.answer_with(ticket, id, result);
             }
             // The messages behind one that waits for room get its reason, which their sender shows in its status.

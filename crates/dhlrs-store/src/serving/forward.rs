@@ -20,6 +20,7 @@ mod lost_changes;
 pub(crate) mod missing_changes;
 mod notices;
 mod outlet;
+mod probe;
 pub(crate) mod publishing;
 pub(crate) mod recent;
 mod repair;
@@ -125,9 +126,11 @@ pub(crate) enum Errand {
         first: u64,
         count: usize,
     },
-    /// A request for the target's revision, with the previously known revision.
     Probe {
+        /// The revision of the target that the probe asks about.
         seen: Option<Revision>,
+        /// The session that the forward had when it sent the probe.
+        session: Option<SessionId>,
     },
     Comparison,
     Notice,

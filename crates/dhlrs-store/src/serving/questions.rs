@@ -53,7 +53,7 @@ impl Questions {
                 .any(|region| within(region, &question.path).is_some())
                 || question
                     .since
-                    .is_none_or(|since| since.incarnation != revision.incarnation);
+                    .is_none_or(|since| !revision.incarnation.continues(since.incarnation));
             if !is_touched {
                 question.since = Some(revision);
             }

@@ -16,8 +16,8 @@ use dhlrs_trigger::{
     Window, WindowErrorKind, WindowLimits,
 };
 use dhlrs_wire::{
-    Answer, Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply, Revision,
-    Selection, Watch, WatchedChange, WatchedChanges,
+    Answer, Delivery, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply, Revision, Selection, Watch,
+    WatchedChange, WatchedChanges,
 };
 
 use crate::config::Limits;
@@ -28,6 +28,7 @@ use crate::serving::derived_values::derived_now;
 use crate::serving::replaced::Replaced;
 use crate::serving::watches::branches::Branches;
 use crate::state::State;
+use crate::state::head::Head;
 
 /// The maximum number of watches per store. `dhlrs serve` adds its limit of event streams to this number.
 pub const WATCHES_MAX: usize = 10_000;
@@ -164,7 +165,7 @@ impl Watches {
     /// Notifies watches of a revision that has just been published.
     pub(crate) fn take(
         &mut self,
-        incarnation: Incarnation,
+        head: &Head,
         changes: Arc<Changes>,
         departed: Departed,
         inside: Inside,
@@ -193,7 +194,7 @@ impl Watches {
             if watching.credit > 0 || told.as_ref().is_ok_and(Vec::is_empty) {
                 watching.selector = selector;
                 self.window.skip(&mut watching.cursor);
-                watching.deliver(id, incarnation, &changes, told, out);
+                watching.deliver(id, head, &changes, told, out);
                 continue;
             }
             // No revision since the watch's last delivery affected the watch, so it continues at this revision.
@@ -249,13 +250,7 @@ impl Watches {
     }
 
     /// Sends changes from the replay window as long as the watch has credit.
-    fn pump(
-        &mut self,
-        id: RequestId,
-        incarnation: Incarnation,
-        tree: &Snapshot,
-        out: &mut Outputs,
-    ) {
+    fn pump(&mut self, id: RequestId, head: &Head, tree: &Snapshot, out: &mut Outputs) {
         let Some(watching) = self.by_id.get_mut(&id) else {
             return;
         };
@@ -264,7 +259,7 @@ impl Watches {
                 let wanted = first.list.iter();
                 let wanted = wanted.filter(|change| watching.selector.selects(change, false));
                 let wanted = wanted.map(Cow::Borrowed).collect();
-                watching.deliver(id, incarnation, &first, Ok(wanted), out);
+                watching.deliver(id, head, &first, Ok(wanted), out);
                 continue;
             }
             let finder = watching.finder.as_mut().unwrap_or(&mut watching.selector);
@@ -284,7 +279,7 @@ impl Watches {
                         }
                         None => Ok(changes_at(&changes, &matching).map(Cow::Borrowed).collect()),
                     };
-                    watching.deliver(id, incarnation, &changes, told, out);
+                    watching.deliver(id, head, &changes, told, out);
                 }
                 Next::CaughtUp => watching.behind = false,
                 Next::Lagged { revisions, oldest } => {
@@ -298,15 +293,20 @@ impl Watches {
                     }
                     // If only changes of overlays were lost, the watch is not notified.
                     if revisions > 0 {
-                        let delivery = Delivery::Lagged {
-                            revisions,
-                            next: oldest,
-                        };
+                        let delivery = lagged(head, revisions, oldest);
                         out.push(Output::Deliver { id, delivery });
                     }
                 }
             }
         }
+    }
+}
+
+fn lagged(head: &Head, revisions: u64, next: u64) -> Delivery {
+    Delivery::Lagged {
+        revisions,
+        next,
+        incarnation: head.start_at(next).incarnation,
     }
 }
 
@@ -346,16 +346,13 @@ impl Watching {
     fn deliver(
         &mut self,
         id: RequestId,
-        incarnation: Incarnation,
+        head: &Head,
         changes: &Changes,
         told: Result<Vec<Cow<'_, Change>>, NotKept>,
         out: &mut Outputs,
     ) {
         let Ok(told) = told else {
-            let delivery = Delivery::Lagged {
-                revisions: 1,
-                next: changes.meta.revision + 1,
-            };
+            let delivery = lagged(head, 1, changes.meta.revision + 1);
             return out.push(Output::Deliver { id, delivery });
         };
         let spent = i64::try_from(told.len()).unwrap_or(i64::MAX);
@@ -376,10 +373,7 @@ impl Watching {
         let last = pieces.len().saturating_sub(1);
         for (place, changes_of_piece) in pieces.into_iter().enumerate() {
             let delivery = Delivery::Changes(WatchedChanges {
-                revision: Revision {
-                    incarnation,
-                    number: changes.meta.revision,
-                },
+                revision: head.revision_at(changes.meta.revision),
                 meta: changes.meta.clone(),
                 transaction: changes.transaction,
                 changes: changes_of_piece,
@@ -431,8 +425,7 @@ impl Watches {
     }
 
     fn tell_watch(&mut self, state: &State, id: RequestId, out: &mut Outputs) {
-        let incarnation = state.head.incarnation();
-        self.pump(id, incarnation, &state.published.tree, out);
+        self.pump(id, &state.head, &state.published.tree, out);
     }
 
     fn begin_watch(
@@ -452,21 +445,26 @@ impl Watches {
             );
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        let incarnation = state.head.incarnation();
-        let oldest = Revision {
-            incarnation,
-            number: self.oldest(),
-        };
+        let head = &state.head;
+        let oldest = head.start_at(self.oldest());
+        // The watcher has the state before its first revision. A number that the current incarnation has not reached is
+        // refused below.
+        let lost = watch.from.and_then(|from| {
+            let before = Revision {
+                incarnation: from.incarnation.filter(|own| *own != head.incarnation())?,
+                number: from.number.saturating_sub(1),
+            };
+            (!head.has_revision(before)).then_some(before)
+        });
+        if let Some(lost) = lost {
+            let message = format!(
+                "revision {lost} is not in the history of the store, which has gone back to a backup or started \
+                 afresh: the oldest revision is {oldest}"
+            );
+            return Err(Refusal::new(RefusalKind::Compacted { oldest }, message));
+        }
         let cursor = match watch.from {
             None => self.window.begin_now(),
-            Some(from) if from.incarnation.is_some_and(|asked| asked != incarnation) => {
-                return Err(Refusal::new(
-                    RefusalKind::Compacted { oldest },
-                    format!(
-                        "the store is in incarnation {incarnation} now; its history begins at {oldest}"
-                    ),
-                ));
-            }
             Some(from) => {
                 self.window
                     .begin_at(from.number)
@@ -489,10 +487,7 @@ impl Watches {
                     })?
             }
         };
-        let from = Revision {
-            incarnation,
-            number: cursor.revision(),
-        };
+        let from = head.start_at(cursor.revision());
         let (target, at) = self.watch_target(state, watch, &cursor)?;
         let node = at.as_ref().map(|place| place.id);
         // The current derived values are labelled with the revision before the requested revision. Thus, if the watch
@@ -554,10 +549,7 @@ impl Watches {
         let now = place_in(tree, id);
         let at = self.window.place_at(cursor, id, now.clone());
         let at = at.map_err(|_| {
-            let oldest = Revision {
-                incarnation: state.head.incarnation(),
-                number: self.window.next_revision(),
-            };
+            let oldest = state.head.start_at(self.window.next_revision());
             let message = format!(
                 "{path} was removed, and its former position is no longer known: the oldest revision for this watch \
                  is {oldest}"

@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, Changes, NodeId};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::Incarnation;
+use dhlrs_wire::{Incarnation, Revision};
 
 use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
+use crate::durable::lineage::Lineage;
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::migrate;
 use crate::state::deadlines::Deadlines;
 use crate::state::keys::Keys;
+use crate::state::names::Names;
 use crate::state::session::Sessions;
 
 /// The state that replaying the log restores exactly.
@@ -23,6 +25,7 @@ pub(crate) struct Head {
     pub(crate) revision: u64,
     /// The current incarnation of the log. `None`: the log has no record yet.
     pub(crate) incarnation: Option<Incarnation>,
+    pub(crate) lineage: Lineage,
     pub(crate) sessions: Sessions,
     pub(crate) keys: Keys,
     pub(crate) deadlines: Deadlines,
@@ -44,6 +47,65 @@ impl Head {
         self.incarnation.unwrap_or(Incarnation(0))
     }
 
+    /// Returns the revision with this number. A restart does not change the result.
+    pub(crate) fn revision_at(&self, number: u64) -> Revision {
+        let maker = self.lineage.maker_of(number);
+        Revision {
+            incarnation: maker.unwrap_or(self.incarnation()),
+            number,
+        }
+    }
+
+    /// Returns the start of a watch at this number. It has the incarnation of the revision before, which exists already.
+    pub(crate) fn start_at(&self, number: u64) -> Revision {
+        Revision {
+            number,
+            ..self.revision_at(number.saturating_sub(1))
+        }
+    }
+
+    /// Whether the store has gone through this revision. `O(1)` for the current incarnation.
+    pub(crate) fn has_revision(&self, revision: Revision) -> bool {
+        if revision.incarnation == self.incarnation() {
+            return revision.number <= self.revision;
+        }
+        let end = self.lineage.end_of(revision.incarnation);
+        end.is_some_and(|end| revision.number <= end)
+    }
+
+    /// Returns an incarnation that continues the current one, and is not listed yet.
+    pub(crate) fn draw_successor(&self, names: &mut Names) -> Incarnation {
+        loop {
+            let successor = self.incarnation().successor(names.random());
+            if self.lineage.end_of(successor).is_none() {
+                return successor;
+            }
+        }
+    }
+
+    /// Lets a new incarnation make the next revision. Until then, nothing is logged, and readers see no difference.
+    pub(crate) fn plan_successor(&mut self, names: &mut Names) {
+        self.lineage.successor = Some((self.draw_successor(names), self.revision));
+    }
+
+    /// Begins the planned incarnation if `next` is its first change. Returns the record that must precede `next`.
+    pub(crate) fn begin_successor(&mut self, next: &Record) -> Option<Record> {
+        let (successor, after) = self.lineage.successor?;
+        next.changes_to().filter(|number| *number > after)?;
+        self.succeed(successor, after);
+        Some(Record::Succeeded(successor))
+    }
+
+    fn succeed(&mut self, successor: Incarnation, after: u64) {
+        let former = self.incarnation.replace(successor);
+        if let Some(incarnation) = former.filter(|former| *former != successor) {
+            self.lineage.end(Revision {
+                incarnation,
+                number: after,
+            });
+        }
+    }
+
     pub(crate) fn cursors(&self) -> Cursors {
         Cursors {
             forwards: self.forwards.clone(),
@@ -60,7 +122,7 @@ impl Head {
     pub(crate) fn replay(&mut self, record: Record) -> Result<Option<(Changes, Lost)>, StoreError> {
         match record {
             Record::Incarnation(incarnation) => {
-                self.incarnation = Some(incarnation);
+                self.lineage.restore(self.incarnation.replace(incarnation));
                 self.sessions = Sessions::default();
                 // Messages that were sent after the backup was made have used these counters already.
                 for cursor in self.forwards.values_mut() {
@@ -72,9 +134,12 @@ impl Head {
                 }
             }
             Record::Continued(incarnation) => {
-                self.incarnation = Some(incarnation);
+                self.succeed(incarnation, self.revision);
                 self.sessions.interrupt_all();
             }
+            Record::Succeeded(incarnation) => self.succeed(incarnation, self.revision),
+            Record::Received { forward, revision } => self.lineage.note_received(forward, revision),
+            Record::MirroredOrigin(origin) => self.lineage.mirrored_origin = origin,
             Record::Change {
                 meta,
                 transaction,
@@ -189,6 +254,7 @@ impl Head {
         Image {
             revision: self.revision,
             incarnation: self.incarnation(),
+            lineage: self.lineage.clone(),
             sessions: self.sessions.images().collect(),
             interrupted: self.sessions.interrupted.iter().copied().collect(),
             encoded_bytes: Default::default(),

@@ -8,8 +8,8 @@ use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{
-    Answer, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Reply, Revision,
-    WriteOrigin, WriteOutcome,
+    Answer, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Reply, WriteOrigin,
+    WriteOutcome,
 };
 
 use crate::durable::answer;
@@ -102,14 +102,11 @@ impl Judged {
         } = ordered;
         // Overlays exist in this process only, so an invalidation creates no revision and leaves no record.
         let is_stored = !list.iter().all(is_of_overlays);
-        let revision = Revision {
-            incarnation: head.incarnation(),
-            number: if is_stored {
-                head.next_revision()
-            } else {
-                head.revision
-            },
-        };
+        let revision = head.revision_at(if is_stored {
+            head.next_revision()
+        } else {
+            head.revision
+        });
         let keyed = keyed.map(|keyed| keyed.applied(head, intent, revision));
         let has_events = matches!(decided, Decided::Events { .. });
         let mut outcome = WriteOutcome::at(revision);

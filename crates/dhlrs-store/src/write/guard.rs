@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom};
+use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, Revision, RevisionFrom};
 
 use crate::serving::watches::Watches;
 use crate::state::State;
@@ -44,7 +44,7 @@ impl Guards<'_> {
             | Extra::Expire { .. }
             | Extra::Locked(_) | Extra::Settle { .. }
             | Extra::Lead(_)
-            | Extra::Once(_) | Extra::Series(_) => Ok(()),
+            | Extra::Forwarded { .. } | Extra::Once(_) | Extra::Series(_) => Ok(()),
             })
     }
 
@@ -64,10 +64,15 @@ impl Guards<'_> {
     }
 
     fn check_revision(&self, incarnation: Option<Incarnation>, number: u64) -> Result<(), Refusal> {
-        let (own, newest) = (self.state.head.incarnation(), self.state.head.revision);
-        match incarnation {
-            Some(asked) if asked != own => Err(failed(format!(
-                "the revision belongs to incarnation {asked}, but the store is in incarnation {own}: read again"
+        let head = &self.state.head;
+        let newest = head.revision;
+        match incarnation.map(|incarnation| Revision {
+            incarnation,
+            number,
+        }) {
+            Some(asked) if !head.has_revision(asked) => Err(failed(format!(
+                "revision {asked} is not in the history of the store, which is at {}: read again",
+                head.revision_at(newest)
             ))),
             _ if number > newest => Err(failed(format!(
                 "the store has not reached revision {number}, it is at {newest}: read again"

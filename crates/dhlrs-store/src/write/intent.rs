@@ -1,7 +1,7 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
 use dhlrs_bag::{Edit, MsgId};
-use dhlrs_wire::{Answer, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Revision, WriteOrigin};
+use dhlrs_wire::{Answer, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::answer;
 use crate::request::Caller;
@@ -119,10 +119,7 @@ pub(crate) fn check_envelope(intent: &Intent) -> Result<(), Refusal> {
 }
 
 fn already_applied(head: &Head) -> Refusal {
-    let revision = Revision {
-        incarnation: head.incarnation(),
-        number: head.revision,
-    };
+    let revision = head.revision_at(head.revision);
     Refusal::new(
         RefusalKind::AlreadyApplied { revision },
         "the write was already applied; its answer is no longer kept",

@@ -161,7 +161,7 @@ fn a_revision_that_the_store_has_not_had_is_refused() {
         other
             .unwrap_err()
             .message()
-            .contains("belongs to incarnation")
+            .contains("is not in the history")
     );
 
     let mut edit = set("a", 2);

@@ -47,6 +47,7 @@ mod merge_watches;
 mod mesh;
 mod month;
 mod nested_resolvers;
+mod older_copies;
 mod owned;
 mod past;
 mod pipeline;

@@ -6,7 +6,7 @@ use dhlrs_wire::{Delivery, Kinds, RefusalKind, Reply, Request, RevisionFrom, Sel
 
 use crate::bench::{Bench, local, path, set};
 
-fn watch(selection: &str, from: Option<RevisionFrom>, credit: u32) -> Watch {
+pub(crate) fn watch(selection: &str, from: Option<RevisionFrom>, credit: u32) -> Watch {
     let selection = match selection.parse() {
         Ok(path) => Selection::Path(path),
         Err(_) => Selection::Pattern(selection.parse().unwrap()),
@@ -46,9 +46,9 @@ pub(crate) fn lines(deliveries: Vec<Delivery>) -> Vec<String> {
             Delivery::Changes(piece) => lines.extend(piece.changes.iter().map(|change| {
                 format!("{} {} {}", piece.revision.number, change.kind, change.path)
             })),
-            Delivery::Lagged { revisions, next } => {
-                lines.push(format!("lagged {revisions} {next}"))
-            }
+            Delivery::Lagged {
+                revisions, next, ..
+            } => lines.push(format!("lagged {revisions} {next}")),
             Delivery::Ended(refusal) => lines.push(format!("ended {refusal}")),
         }
     }

@@ -522,6 +522,7 @@ fn deliveries() -> Vec<Delivery> {
     let mut deliveries: Vec<_> = changes.into_iter().map(delivery).collect();
     deliveries.extend([
         Delivery::Lagged {
+            incarnation: Incarnation(1),
             revisions: 5,
             next: 26,
         },

@@ -129,7 +129,9 @@ impl Aftermath {
         let verdict = Verdict::of(&tried, &there);
         let mut complaints = verdict.complaints();
         complaints.extend(there.lacks(records));
-        if revision_after.incarnation != self.before.incarnation
+        if !revision_after
+            .incarnation
+            .continues(self.before.incarnation)
             || revision_after.number < self.revision_before
         {
             complaints.push(format!(

@@ -98,7 +98,7 @@ async fn use_map(member: Cluster, history: Shared, mut random: Random) {
             .lock()
             .unwrap()
             .incarnations
-            .extend(written.map(|revision| (key, revision.incarnation.0)));
+            .extend(written.map(|revision| (key, revision.incarnation.0 >> 32)));
     }
 }
 

@@ -1,6 +1,6 @@
 //! One stream of a watch: its progress, the request that resumes it, and the removal of changes that were already delivered.
 
-use dhlrs_bag::{ChangeKind, Meta};
+use dhlrs_bag::ChangeKind;
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{
@@ -26,12 +26,6 @@ pub(super) struct Stream {
     pub(super) delivered_of_next: usize,
     /// Number of changes of the revision `next` that the store will resend, and that must not be delivered again.
     skip: usize,
-    /// The last revision that was delivered completely. A resumed stream starts with this revision, and the store must
-    /// report the same revision again: after a backup was restored, another revision may have the same number. `None`:
-    /// nothing to compare.
-    pub(super) seen: Option<Seen>,
-    /// Whether the resumed stream still has to resend the revision `seen`.
-    pub(super) is_checking: bool,
     /// Whether the stream ended because its deliveries were produced faster than they could be sent. Revisions that the
     /// store has dropped by then are reported as [`Delivery::Lagged`], as to a local reader. If the stream ended
     /// because of a lost link instead, dropped revisions end the watch.
@@ -39,22 +33,6 @@ pub(super) struct Stream {
     /// Monotonic time in ms of the next attempt to resume. `None`: no attempt is due.
     pub(super) retry_at_ms: Option<u64>,
     pub(super) retry_delay: RetryDelay,
-}
-
-#[derive(Debug)]
-pub(super) struct Seen {
-    number: u64,
-    meta: Meta,
-    changes: usize,
-}
-
-/// How a delivery of a resumed stream relates to the last delivered revision.
-pub(super) enum Piece {
-    New,
-    /// The delivery repeats the last delivered revision.
-    Seen,
-    /// The store has a different revision with the last delivered number, or has no such revision.
-    Other,
 }
 
 impl Stream {
@@ -68,8 +46,6 @@ impl Stream {
             next: None,
             delivered_of_next: 0,
             skip: 0,
-            seen: None,
-            is_checking: false,
             was_too_slow: false,
             retry_at_ms: None,
             retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
@@ -102,18 +78,10 @@ impl Stream {
     pub(super) fn resume(&mut self) -> Watch {
         self.retry_at_ms = None;
         self.skip = self.delivered_of_next;
-        self.is_checking = self.seen.is_some();
         let mut watch = self.watch.clone();
-        let seen = self.seen.as_ref().filter(|_| self.is_checking);
-        if let Some(next) = self.next {
-            watch.from = Some(RevisionFrom::from(Revision {
-                number: seen.map_or(next.number, |seen| seen.number),
-                ..next
-            }));
-        }
+        watch.from = self.next.map(RevisionFrom::from).or(watch.from);
         // The store counts repeated changes against the credit, but the caller does not get them.
-        let again = self.skip + seen.map_or(0, |seen| seen.changes);
-        let skipped = u32::try_from(again).unwrap_or(u32::MAX);
+        let skipped = u32::try_from(self.skip).unwrap_or(u32::MAX);
         watch.credit = watch.credit.saturating_add(skipped);
         watch
     }
@@ -125,9 +93,9 @@ impl Stream {
             return None;
         };
         let next = self.next?;
-        let is_same = oldest.incarnation == next.incarnation;
+        let is_same = oldest.incarnation.continues(next.incarnation);
         let revisions = match is_same {
-            true if self.was_too_slow => oldest.number.checked_sub(next.number)?,
+            true if self.was_too_slow && oldest.number > next.number => oldest.number - next.number,
             // The store has restarted empty, so it can report all changes since the restart. Exception: a watch that a
             // `#` step has bound to a node. That node is gone, and another node may have its id.
             false if oldest.number == 1 && self.watch.node.is_none() => {
@@ -135,24 +103,22 @@ impl Stream {
             }
             _ => return None,
         };
-        self.seen = None;
         self.go_on_at(oldest);
         Some(Delivery::Lagged {
             revisions,
             next: oldest.number,
+            incarnation: oldest.incarnation,
         })
     }
 
-    /// Continues at revision `number`, because the store cannot report earlier revisions. Returns `false` if all
+    /// Continues at revision `later`, because the store cannot report earlier revisions. Returns `false` if all
     /// earlier revisions had already been delivered.
-    pub(super) fn passed_by(&mut self, number: u64) -> bool {
-        self.is_checking = false;
+    pub(super) fn passed_by(&mut self, later: Revision) -> bool {
         let Some(next) = self.next else { return true };
-        if number <= next.number {
+        if later.number <= next.number {
             return false;
         }
-        self.seen = None;
-        self.go_on_at(Revision { number, ..next });
+        self.go_on_at(later);
         true
     }
 
@@ -163,21 +129,11 @@ impl Stream {
         self.skip = 0;
     }
 
-    /// Checks whether a resumed stream begins with the last delivered revision.
-    pub(super) fn recognise(&mut self, piece: &WatchedChanges) -> Piece {
-        let Some(seen) = self.seen.as_ref().filter(|_| self.is_checking) else {
-            return Piece::New;
-        };
-        let number = piece.revision.number;
-        // Derived and resolved values do not create a revision.
-        if number < seen.number || !is_of_history(piece) {
-            return Piece::New;
-        }
-        if number == seen.number && piece.meta == seen.meta {
-            self.is_checking = piece.more;
-            return Piece::Seen;
-        }
-        Piece::Other
+    /// Whether a resumed stream continues with a later incarnation, instead of the rest of a revision that was cut off.
+    pub(super) fn has_lost_part(&self, there: Revision) -> bool {
+        let is_other =
+            |next: Revision| there.number >= next.number && there.incarnation != next.incarnation;
+        self.skip > 0 && self.next.is_some_and(is_other)
     }
 
     fn spend(&mut self, changes: u32) {
@@ -215,11 +171,6 @@ impl Stream {
             }
             self.delivered_of_next += delivered;
             if !piece.more {
-                self.seen = Some(Seen {
-                    number,
-                    meta: piece.meta.clone(),
-                    changes: self.delivered_of_next,
-                });
                 self.go_on_at(Revision {
                     incarnation,
                     number: number + 1,
@@ -237,7 +188,7 @@ fn is_of_history(piece: &WatchedChanges) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use dhlrs_bag::Shown;
+    use dhlrs_bag::{Meta, Shown};
     use dhlrs_wire::{Incarnation, WatchedChange};
 
     use super::*;
@@ -306,7 +257,7 @@ mod tests {
         let mut stream = stream();
         told(&mut stream, piece(1, &["a", "b"], true));
         stream.resume();
-        assert!(stream.passed_by(2));
+        assert!(stream.passed_by(at(2)));
         assert_eq!(told(&mut stream, piece(2, &["c"], false)), ["c"]);
         assert_eq!(told(&mut stream, piece(3, &["d", "e"], false)), ["d", "e"]);
     }
@@ -321,13 +272,26 @@ mod tests {
     }
 
     #[test]
+    fn a_half_revision_is_lost_if_another_incarnation_has_its_number() {
+        let mut stream = stream();
+        told(&mut stream, piece(1, &["a", "b"], true));
+        stream.resume();
+        let incarnation = Incarnation(8);
+        assert!(stream.has_lost_part(Revision {
+            incarnation,
+            ..at(1)
+        }));
+        assert!(!stream.has_lost_part(at(1)));
+    }
+
+    #[test]
     fn a_loss_of_delivered_revisions_is_ignored() {
         let mut stream = stream();
         told(&mut stream, piece(1, &["a"], false));
         told(&mut stream, piece(4, &["b"], true));
         stream.resume();
-        assert!(!stream.passed_by(2));
-        assert!(!stream.passed_by(4));
+        assert!(!stream.passed_by(at(2)));
+        assert!(!stream.passed_by(at(4)));
         assert_eq!(told(&mut stream, piece(4, &["b", "c"], false)), ["c"]);
     }
 }

@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 37;
+pub(super) const VARIANTS: usize = 39;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -70,6 +70,8 @@ pub(super) fn variant(request: &R) -> usize {
         R::Gap(_) => 34,
         R::ChangeLog(_) => 35,
         R::SignedAttributions(_) => 36,
+        R::Probe(_) => 37,
+        R::AcceptSource => 38,
     }
 }
 
@@ -147,6 +149,8 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (Reads(Store), R::Blob(Box::new(BlobRequest::Piece { id, index: 0, fetch: true }))),
         (Reads(Store), R::PruneBlobs { dry_run: true }),
         (Writes(Path), R::OpenSession),
+        (Writes(Path), R::Probe(Box::new(dhlrs_wire::ForwardProbe { forward: [1; 8], seen: None }))),
+        (Writes(Store), R::AcceptSource),
         (Writes(Path), R::CloseSession { session: [1; 16] }),
         (Writes(Store), R::Blob(Box::new(BlobRequest::Put { id, index: 0, bytes: vec![1] }))),
         (Writes(Store), R::PruneBlobs { dry_run: false }),

@@ -223,6 +223,7 @@ async fn begin(
         incoming,
         partial: None,
         then: None,
+        last_missed: None,
         over: false,
         bag_note: None,
     };
@@ -250,6 +251,7 @@ pub struct Watch {
     partial: Option<WatchedChanges>,
     /// The event that followed an incomplete revision, and is delivered next.
     then: Option<WatchEvent>,
+    last_missed: Option<Revision>,
     over: bool,
     /// Logged when the first bag arrives: for plain values, the pattern is right.
     bag_note: Option<Box<Note>>,
@@ -276,6 +278,13 @@ impl Watch {
     #[must_use]
     pub fn from(&self) -> Option<Revision> {
         self.from
+    }
+
+    /// Returns the last revision that the latest [`Lagged`](WatchEvent::Lagged) has reported as missed.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn last_missed(&self) -> Option<Revision> {
+        self.last_missed
     }
 
     /// Waits for the next event; `None` after [`Ended`](WatchEvent::Ended). This method is cancel safe.
@@ -309,7 +318,18 @@ impl Watch {
                 }
                 return self.join(piece);
             }
-            Some(Delivery::Lagged { revisions, next }) => WatchEvent::Lagged { revisions, next },
+            Some(Delivery::Lagged {
+                revisions,
+                next,
+                incarnation,
+            }) => {
+                let number = next.saturating_sub(1);
+                self.last_missed = Some(Revision {
+                    incarnation,
+                    number,
+                });
+                WatchEvent::Lagged { revisions, next }
+            }
             Some(Delivery::Ended(refusal)) => {
                 self.over = true;
                 WatchEvent::Ended(*refusal)

@@ -3,9 +3,10 @@
 use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Answer, ChangedRow, ChangesPage, Reply, Request, Revision};
+use dhlrs_wire::{Answer, ChangedRow, ChangesAnswer, ChangesPage, Reply, Request, Revision};
 
 use crate::durable::freshness::UpToDate;
+use crate::durable::record::Record;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::mirror::{Mirror, PendingAnswer, Phase};
 use crate::planted::MirrorFault;
@@ -61,6 +62,14 @@ impl Mirror {
             if self.health.has_never_answered() {
                 self.asks = 0;
             }
+        }
+    }
+
+    /// Forgets which store the source was, and requests a full copy from the first address.
+    pub(crate) fn accept_source(&mut self, state: &mut State) {
+        state.log_and_replay(Record::MirroredOrigin(None));
+        if matches!(self.phase, Phase::Paused(_) | Phase::Asking(_)) {
+            (self.since, self.asks, self.phase) = (None, 0, Phase::Paused(0));
         }
     }
 
@@ -142,12 +151,13 @@ impl Mirror {
         let taken = match (reply, collected) {
             (Reply::Changes(mut answer), None) => self
                 .note_upstream(state, std::mem::take(&mut answer.mirrors))
+                .and_then(|()| self.note_origin(state, &answer, out))
                 .and_then(|()| {
                     let at_ms = sent_ms.saturating_add(answer.held_ms).min(now.monotonic_ms);
                     let age_ms =
                         answer.age_ms * u64::from(!MirrorFault::OriginalsAgeIgnored.is_planted());
                     let is_later = |since: Revision| {
-                        since.incarnation == answer.revision.incarnation
+                        answer.revision.incarnation.continues(since.incarnation)
                             && since.number <= answer.revision.number
                     };
                     match answer.is_full || self.since.is_some_and(is_later) {
@@ -163,20 +173,7 @@ impl Mirror {
                     }
                 }),
             (Reply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
-            (
-                Reply::NoChangesYet {
-                    why,
-                    is_behind,
-                    mirrors,
-                },
-                None,
-            ) => {
-                // The source will reuse the revision number for different content.
-                if is_behind && self.since.take().is_some() {
-                    out.push(Output::Warning(format!(
-                        "the mirror is fetching a full copy: {why}"
-                    )));
-                }
+            (Reply::NoChangesYet { why, mirrors }, None) => {
                 self.note_upstream(state, mirrors).and(Err(why))
             }
             _ => Err(unfit()),
@@ -259,6 +256,50 @@ impl Mirror {
             up_to_date,
         });
         Ok(())
+    }
+
+    /// Records which store answers at the first address. Fails if it has replaced a store on disk, of which the mirror may
+    /// have the only copy.
+    fn note_origin(
+        &self,
+        state: &mut State,
+        answer: &ChangesAnswer,
+        out: &mut Outputs,
+    ) -> Result<(), String> {
+        let Some(address) = self.addresses.first().filter(|_| self.asks == 0) else {
+            return Ok(());
+        };
+        // Any member of a cluster answers at `NAME/any`, and the members share only their strong stores.
+        let is_one_store = answer.is_strong || address.node().process() != "any";
+        let origin = answer.origin.filter(|_| is_one_store);
+        let known = state.head.lineage.mirrored_origin;
+        let is_same = match (origin, known) {
+            (Some(origin), Some(known)) => origin.continues(known),
+            _ => origin == known,
+        };
+        if is_same {
+            return Ok(());
+        }
+        // A checkpoint of an earlier release has no origin, so the source may report another one after a restart.
+        let continues = |since: Revision| answer.revision.incarnation.continues(since.incarnation);
+        let has_copy = state.head.bag.root().children().next().is_some();
+        if known.is_none() || !has_copy || answer.is_refilled || self.since.is_some_and(continues) {
+            state.log_and_replay(Record::MirroredOrigin(origin));
+            return Ok(());
+        }
+        if let Some(cursor) = answer.page.next {
+            out.push(Output::Errand {
+                errand: state.next_errand(),
+                target: address.clone(),
+                request: Request::EndRead { read: cursor.read },
+                timeout_ms: REQUEST_MS_MAX,
+            });
+        }
+        Err(format!(
+            "the source was replaced by another store, so the mirror holds its copy: start the source with its former \
+             data directory, or run `dhlrs mirror //{} --accept` to copy the new store",
+            state.config.name
+        ))
     }
 
     /// Records the mirrors upstream of the source. Fails if this mirror is among them.

@@ -4,7 +4,7 @@ use dhlrs_bag::{Changes, Edit, Snapshot, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{CAUSE_MAX, Refusal, RefusalKind};
+use dhlrs_wire::{CAUSE_MAX, Refusal, RefusalKind, Revision};
 
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
@@ -18,6 +18,7 @@ use crate::serving::forward::backlog::Next;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::notices::Notices;
 use crate::serving::forward::outlet::Outlet;
+use crate::serving::forward::probe::Probes;
 use crate::serving::forward::repair::Mending;
 use crate::serving::forward::translate::messages;
 use crate::serving::forward::window::{Flight, Message, Window};
@@ -39,6 +40,7 @@ pub(crate) struct Running {
     may_warn_of_bags: bool,
     pub(super) window: Window,
     pub(super) mending: Mending,
+    pub(super) probes: Probes,
     pub(super) notices: Notices,
     /// The number of messages that were answered since the cursor was last logged.
     pub(super) unlogged: u64,
@@ -90,6 +92,7 @@ impl Running {
             may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             window: Window::default(),
             mending: Mending::default(),
+            probes: Probes::default(),
             notices: Notices::default(),
             unlogged: 0,
             log_at_ms: None,
@@ -290,6 +293,11 @@ impl Running {
         }
     }
 
+    /// Returns the newest revision of the target that has acknowledged a change.
+    pub(super) fn seen(&self) -> Option<Revision> {
+        self.probes.seen.or(self.outlet.gaps.seen)
+    }
+
     pub(super) fn log_cursor(&mut self, state: &mut State) {
         self.unlogged = 0;
         self.log_at_ms = None;
@@ -304,6 +312,8 @@ impl Running {
             answered_ahead: progress.answered_ahead,
             refused: progress.refused,
         });
+        self.outlet.gaps.seen = self.seen();
+        self.outlet.log_gaps(state);
     }
 
     /// Logs the cursor, and records that the next message opens a new session.

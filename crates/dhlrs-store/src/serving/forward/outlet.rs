@@ -9,9 +9,10 @@ use dhlrs_wire::Incarnation;
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
-use crate::durable::gap::{Foreign, GapCause, Gaps, Goal, from_cursor, to_cursor};
+use crate::durable::gap::{Foreign, GapCause, Gaps, Goal, to_cursor};
 use crate::durable::record::Record;
 use crate::error::StoreError;
+use crate::migrate;
 use crate::serving::forward::backlog::Backlog;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::named;
@@ -87,7 +88,7 @@ impl Outlet {
 
     fn decode_gaps(&self, head: &Head) -> Result<Gaps, StoreError> {
         let cursor = head.topics.get(&self.gaps_id);
-        cursor.map_or(Ok(Gaps::default()), from_cursor)
+        cursor.map_or(Ok(Gaps::default()), migrate::decode_gaps)
     }
 
     /// Continues from a fully durable head. After a failed sync, the gaps in memory are newer, and are kept.
@@ -198,6 +199,11 @@ impl Outlet {
     pub(super) fn note_target(&mut self, incarnation: Incarnation) -> bool {
         let former = self.gaps.target.replace(incarnation);
         former.is_some_and(|former| !incarnation.continues(former))
+    }
+
+    /// Returns the id under which the target keeps the revision that it has received.
+    pub(super) fn short_id(&self) -> [u8; 8] {
+        self.id.first_chunk().copied().unwrap_or_default()
     }
 
     pub(super) fn name(&self) -> String {

@@ -13,10 +13,11 @@ use dhlrs_path::{Pattern, StoreAddress};
 
 use crate::durable::chunk::{Amount, Entry};
 use crate::durable::cursor::{ForwardId, TopicCursor};
-use crate::durable::gap::{GapCause, Gaps, from_cursor};
+use crate::durable::gap::GapCause;
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
 use crate::error::{StoreError, StoreErrorKind};
+use crate::migrate;
 use crate::port::Revised;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::lifecycle::Forwarding;
@@ -148,7 +149,7 @@ impl Publishing {
             return;
         }
         self.recent.push(Untranslated {
-            incarnation: head.incarnation(),
+            incarnation: head.revision_at(revision).incarnation,
             revised: revised.clone(),
         });
         if self.recorded.is_some() {
@@ -414,7 +415,7 @@ impl Forwarding<'_> {
         // The cursor of a real topic does not decode as gaps.
         let is_of_forward = |cursor: &TopicCursor| {
             cursor.revision == 0
-                && from_cursor::<Gaps>(cursor).is_ok_and(|gaps| gaps.source.is_some())
+                && migrate::decode_gaps(cursor).is_ok_and(|gaps| gaps.source.is_some())
         };
         let unknown = self.state.head.topics.iter().filter(|(id, cursor)| {
             !is_configured(id) && !is_of_forward(cursor) && !reported_gaps::is_incoming(id)

@@ -1,6 +1,6 @@
 //! Detects that a forward's target differs from its source, and schedules the comparisons that repair the target.
 
-use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request, Revision, Selection};
+use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request};
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
@@ -8,15 +8,12 @@ use crate::durable::gap::{Foreign, GapCause, Goal};
 use crate::port::Output;
 use crate::request::ErrandId;
 use crate::serving::forward::Errand;
-use crate::serving::forward::comparison::{Comparison, Outcome, Task, read};
+use crate::serving::forward::comparison::{Comparison, Outcome, Task};
 use crate::serving::forward::content::is_empty;
 use crate::serving::forward::outlet::{FOREIGN, describe};
+use crate::serving::forward::probe::PROBE_MS;
 use crate::serving::forward::sender::{Sending, is_passing};
 
-/// Interval in ms between probes of the target's revision.
-const PROBE_MS: u64 = 600_000;
-/// Delay in ms before a failed probe is retried.
-const PROBE_RETRY_MS: u64 = 10_000;
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
 /// If a target keeps requesting already answered messages for this many ms, it is assumed to have been restored from a
@@ -35,9 +32,7 @@ pub(super) struct Mending {
     /// The refusal that has ended the last attempt of a repair.
     pub(super) failure: Option<Refusal>,
     /// The earliest monotonic time in ms for the next probe of the target's revision. `None`: a probe is due.
-    probe_at_ms: Option<u64>,
-    /// The newest revision in an answer of the target.
-    seen: Option<Revision>,
+    pub(super) probe_at_ms: Option<u64>,
     /// Monotonic time in ms since which the target has been requesting messages that it has already answered. `None`:
     /// the target is not behind.
     pub(super) behind_since_ms: Option<u64>,
@@ -162,49 +157,6 @@ impl Sending<'_> {
         }
     }
 
-    /// An idle forward gets no answers that would reveal a restored target.
-    fn probe_if_due(&mut self) {
-        let mending = &mut self.running.mending;
-        if mending.probe_at_ms.is_none() && self.running.outlet.gaps.target.is_some() {
-            mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_MS);
-            let errand = Errand::Probe { seen: mending.seen };
-            let path = self.running.forward.to.path().borrowed().into_owned();
-            self.ask(errand, read(Selection::Path(path)));
-        }
-    }
-
-    /// Handles the answer to a probe. `seen` is the newest revision that the target had reported before the probe.
-    pub(super) fn probe_answered(&mut self, seen: Option<Revision>, result: &Answer) {
-        let Ok(Reply::Page(page)) = result else {
-            self.running.mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_RETRY_MS);
-            return;
-        };
-        let revision = page.revision;
-        // The target's files were restored from a copy, without a new incarnation.
-        if seen.is_some_and(|seen| {
-            seen.incarnation == revision.incarnation && seen.number > revision.number
-        }) {
-            self.note_restored_target();
-            self.forget_session();
-        }
-        self.note_target(revision);
-    }
-
-    /// Records a revision of the target.
-    pub(super) fn note_target(&mut self, revision: Revision) {
-        if !self.setting.reports_gaps {
-            return;
-        }
-        let mending = &mut self.running.mending;
-        mending.seen = Some(revision);
-        mending
-            .probe_at_ms
-            .get_or_insert(self.now.monotonic_ms + PROBE_MS);
-        if self.running.outlet.note_target(revision.incarnation) {
-            self.note_restored_target();
-        }
-    }
-
     /// Records that the target has requested a message that it had already answered.
     pub(super) fn note_target_behind(&mut self) {
         let now_ms = self.now.monotonic_ms;
@@ -227,7 +179,9 @@ impl Sending<'_> {
         self.forget_session();
     }
 
-    fn note_restored_target(&mut self) {
+    pub(super) fn note_restored_target(&mut self) {
+        self.running.probes.seen = None;
+        self.running.outlet.gaps.seen = None;
         self.running.outlet.open_gap(GapCause::RestoredTarget);
         self.running.mending.cancel();
     }
@@ -246,8 +200,11 @@ impl Sending<'_> {
         {
             return false;
         }
-        let request = comparison.request(self.now, running.copy_id, &running.outlet);
+        let mut request = comparison.request(self.now, running.copy_id, &running.outlet);
         let is_free = !comparison.holds_messages();
+        if let Request::Write(intent) = &mut request {
+            self.announce(intent);
+        }
         self.running.mending.errand = Some(self.ask(Errand::Comparison, request));
         is_free
     }
@@ -286,6 +243,8 @@ impl Sending<'_> {
             // A repair's session cannot outlive the target's incarnation, so the incarnation that answered receives all
             // values of the repair.
             self.running.outlet.gaps.target = None;
+            self.running.probes.seen = Some(revision);
+            self.running.outlet.gaps.seen = Some(revision);
             self.note_target(revision);
         }
     }

@@ -111,6 +111,9 @@ impl Sending<'_> {
             self.ask(Errand::Open, Request::OpenSession);
             return;
         };
+        if !self.is_probed(session) {
+            return;
+        }
         // A crash before this commit group is on disk would make the store forget the session, so nothing is sent in
         // the session yet.
         if self.state.tickets.synced() < self.running.session_from_ticket {
@@ -121,6 +124,9 @@ impl Sending<'_> {
         let shares = window.shares_requests();
         for mut intents in bulk::requests(window.send(self.now.monotonic_ms, session, upto), shares)
         {
+            if let Some(first) = intents.first_mut() {
+                self.announce(first);
+            }
             let first = intents.first().map_or(0, |intent| intent.msg_id.counter);
             let count = intents.len();
             let request = match intents.pop_if(|_| count == 1) {
@@ -157,7 +163,7 @@ impl Sending<'_> {
             // These counters belong to a session that was abandoned.
             Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
             Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
-            Errand::Probe { seen } => self.probe_answered(seen, &result),
+            Errand::Probe { seen, session } => self.probe_answered(seen, session, result),
             Errand::Notice => self.notice_answered(&result),
             Errand::Comparison => self.comparison_answered(id, result),
         }
@@ -171,16 +177,19 @@ impl Sending<'_> {
             Ok(Reply::Session { session }) if self.state.is_open() => self.begin_session(session),
             // While the log is read again, the session cannot be logged. Another session is opened later.
             Ok(_) => self.running.pause(self.now, None),
-            Err(refusal) => {
-                if self.running.failure.as_ref().map(Refusal::kind) != Some(refusal.kind()) {
-                    let to = &self.running.forward.to;
-                    self.out.push(Output::Warning(format!(
-                        "forwarding to {to} waits: {refusal}"
-                    )));
-                }
-                self.running.pause(self.now, Some(refusal));
-            }
+            Err(refusal) => self.wait_for_target(refusal),
         }
+    }
+
+    /// Pauses after a refusal of a request that precedes the messages.
+    pub(super) fn wait_for_target(&mut self, refusal: Refusal) {
+        if self.running.failure.as_ref().map(Refusal::kind) != Some(refusal.kind()) {
+            let to = &self.running.forward.to;
+            self.out.push(Output::Warning(format!(
+                "forwarding to {to} waits: {refusal}"
+            )));
+        }
+        self.running.pause(self.now, Some(refusal));
     }
 
     fn begin_session(&mut self, session: SessionId) {
