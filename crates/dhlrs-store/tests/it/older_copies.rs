@@ -132,7 +132,8 @@ fn labels_at_source(gateway: &Gateway) -> Vec<String> {
 #[test]
 fn a_forward_is_right_or_has_a_gap_whichever_end_goes_back() {
     let mut gaps = 0;
-    for seed in 0..repetitions(300, 10_000) {
+    // In seed 1850, the target loses only a repair.
+    for seed in (0..repetitions(300, 10_000)).chain([1_850]) {
         let mut random = Random::new(seed);
         let mut gateway = Gateway::new(Options {
             mode: if seed % 5 == 0 {

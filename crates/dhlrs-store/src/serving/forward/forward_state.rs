@@ -54,8 +54,8 @@ pub(crate) struct Running {
     pub(super) session_from_ticket: u64,
     /// The session in which the messages of the window are numbered. `None`: they have no session yet.
     pub(super) counted_in: Option<SessionId>,
-    /// The last revision that may be sent in an earlier process's session. If the log was restored from a backup, later
-    /// counters were already used for other changes. `None`: the forward has no such session.
+    /// The last revision that may be sent in a session that precedes a start or a repair. If the log was restored from a
+    /// backup, later counters were already used for other changes. `None`: the forward has no such session.
     pub(super) inherited_upto: Option<u64>,
     pub(super) retry_at_ms: Option<u64>,
     retry_delay: RetryDelay,

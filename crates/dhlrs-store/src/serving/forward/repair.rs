@@ -262,6 +262,10 @@ impl Sending<'_> {
 
     fn end_comparison(&mut self, task: Task, difference: Option<String>) {
         let comparison = self.running.mending.comparison.as_ref();
+        // The counters of the forward's session would not reveal that the target has lost the repair. A later session does.
+        if let Some(repair) = comparison.filter(|_| task != Task::Check) {
+            self.running.inherited_upto = Some(repair.revision);
+        }
         if let Some(session) = comparison.and_then(Comparison::session) {
             self.ask(Errand::Comparison, Request::CloseSession { session });
         }
