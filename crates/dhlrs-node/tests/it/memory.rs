@@ -211,6 +211,31 @@ const PAIRS: &str = r#"
     rule "clubs" when x: Member() then emit Club(name: x.club)
 "#;
 
+#[tokio::test]
+async fn a_mirror_keeps_its_copy_while_its_source_does_not_fit() {
+    let mesh = Mesh::default();
+    let hub = start(mesh.owner("hub")).await;
+    let source = store(&hub, "hub");
+    source.set("first", 1).await.unwrap();
+    let options = StoreOptions::mirror("main", "hub/main/main");
+    let edge = join(mesh.node("edge").store(options).memory_max(LIMIT), &["hub"]).await;
+    let mirror = store(&edge, "edge");
+    until_async("the first copy", || async {
+        mirror.get("first").await.is_ok()
+    })
+    .await;
+
+    assert_eq!(fill(&source).await, None);
+    until_problem(&edge, "mirror_failing").await;
+    assert!(value(&mirror, "first").await.is_some());
+    assert_eq!(value(&mirror, "docs.d60").await, None);
+
+    source.remove("docs").await.unwrap();
+    source.set("last", 2).await.unwrap();
+    until_value(&mirror, "last").await;
+    assert_eq!(value(&mirror, "docs.d0").await, None);
+}
+
 async fn add_members(main: &StoreHandle, numbers: std::ops::Range<u64>) {
     let edits = numbers.map(|number| {
         Edit::set(format!("members.m{number}.club").parse().unwrap(), "chess").into()

@@ -62,7 +62,7 @@ impl Store {
                 ". This replica frees history only by compaction, which needs the root-key node and all writers: connect them, or see `dhlrs evict --help`"
             }
             Kind::Replicated(own) if own.replica.replication.retains_all => {
-                ". This replica keeps all history, so a removal frees only a part of its memory: open it without retain=all"
+                ". This replica keeps all history, so a removal frees only a part of its memory: end retain=all with `dhlrs setup drop retain STORE`, and restart without it"
             }
             Kind::Replicated(_) => {
                 ". This replica never frees its history, so a removal frees only a part of its memory: export the store, and import it into a store that `serve --root-key FILE` compacts"
@@ -96,7 +96,7 @@ impl Store {
                 )
             }
             Kind::Replicated(_) if is_full && grows_replica(bag, intent) => usual(),
-            // A mirror would be wrong if it left out changes, and rules check their room before they conclude.
+            // Mirrors and rules check their room before they write, because they would be wrong if they left out changes.
             _ => return Ok(()),
         };
         Err(Refusal::new(RefusalKind::StoreFull, message))

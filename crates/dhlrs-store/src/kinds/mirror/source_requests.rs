@@ -1,6 +1,6 @@
 //! The requests of a mirror, their answers, and their failures.
 
-use dhlrs_bag::Edit;
+use dhlrs_bag::{Bag, Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Answer, ChangedRow, ChangesAnswer, ChangesPage, Reply, Request, Revision};
@@ -24,6 +24,9 @@ const ROW_BYTES: u64 = 400;
 
 /// The maximum number of bytes of memory for one answer.
 const ANSWER_BYTES_MAX: u64 = 4 << 30;
+
+/// The memory for an answer in addition to twice the memory limit.
+const ANSWER_SPARE_BYTES: u64 = 64 << 20;
 
 /// One poll, from its first request to the last page of its answer.
 #[derive(Debug)]
@@ -203,6 +206,10 @@ impl Mirror {
                 "the source's answer exceeds the limit of {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
             ));
         }
+        let room_bytes = state.memory.store_bytes_max.unwrap_or(u64::MAX);
+        if collected.bytes.saturating_sub(ANSWER_SPARE_BYTES) / 2 > room_bytes {
+            return Err(lacks_room());
+        }
         self.health.note_rows(rows.len());
         collected.rows.extend(rows);
         if let Some(next) = next {
@@ -214,7 +221,7 @@ impl Mirror {
             is_full,
             up_to_date,
             rows,
-            ..
+            bytes,
         } = collected;
         let tree = state.head.bag.snapshot();
         let mut difference = TreeDifference::new(&tree);
@@ -230,6 +237,9 @@ impl Mirror {
             difference.take(row).ok_or_else(unfit)?;
         }
         let edits = difference.edits();
+        if tree.memory_bytes() + bytes > room_bytes && outgrows(&tree, &edits, room_bytes) {
+            return Err(lacks_room());
+        }
         let is_afresh = self
             .since
             .is_some_and(|since| !revision.incarnation.continues(since.incarnation));
@@ -360,6 +370,22 @@ fn by_labels(path: &Path<'static>) -> Option<Path<'static>> {
         None => Path::from_labels(labels.collect::<Option<Vec<_>>>()?).ok(),
         Some(_) => None,
     }
+}
+
+/// Whether the edits make the tree larger, and leave it above `room_bytes`. They are tried on a copy.
+fn outgrows(tree: &Snapshot, edits: &[GuardedEdit], room_bytes: u64) -> bool {
+    let mut copy = Bag::from(tree.clone());
+    for edit in edits {
+        // The store reports an edit that fails.
+        let _ = copy.edit(edit.clone());
+    }
+    copy.memory_bytes() > room_bytes.max(tree.memory_bytes())
+}
+
+fn lacks_room() -> String {
+    "the source's data does not fit in the memory limit, so the mirror keeps its present copy: mirror a part of the \
+     store, or give the node more memory or a higher --memory-max"
+        .to_owned()
 }
 
 fn unfit() -> String {
