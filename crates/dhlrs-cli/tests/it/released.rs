@@ -224,6 +224,18 @@ fn a_counter_a_policy_and_their_mirror_go_on() {
 }
 
 #[test]
+fn a_mirror_of_a_release_holds_its_copy_if_its_source_comes_back_empty() {
+    let release = Release::new("af13269");
+    let edge = release.open("edge", "copy=mirror:till/main/stock", &[]);
+    let empty = ["--name", "till/main", "--data", "empty", "--store", "stock"];
+    let _till = (release.world).serve(&[&empty[..], &["--connect", &edge.url]].concat());
+    until("the mirror holds", || {
+        release.ask(&edge, &["status"]).contains("--accept")
+    });
+    release.exports_the_same(&edge, "edge", "copy");
+}
+
+#[test]
 fn the_members_of_a_release_export_the_same_and_write_on() {
     for release in CLUSTER_COMMITS.iter().copied().map(Release::new) {
         // The members had no secret. They need one where the owner of a socket cannot be read.

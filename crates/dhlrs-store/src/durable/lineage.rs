@@ -27,8 +27,20 @@ pub(crate) struct Lineage {
     pub(crate) successor: Option<(Incarnation, u64)>,
     /// For each incoming forward, the revision of its source up to which it has sent changes.
     sources: BTreeMap<ForwardId, Revision>,
-    /// In a mirror, the origin of the store at its first address. `None`: the mirror follows any store there.
-    pub(crate) mirrored_origin: Option<Incarnation>,
+    /// In a mirror, the store at its first address.
+    pub(crate) mirrored_origin: MirroredOrigin,
+}
+
+/// Identifies the store that a mirror has copied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum MirroredOrigin {
+    /// The source has not answered yet, or only to 0.1.
+    #[default]
+    Unknown,
+    /// The mirror follows any store.
+    Any,
+    /// The first incarnation of the source's log.
+    Log(Incarnation),
 }
 
 impl Lineage {

@@ -19,7 +19,7 @@ use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::record::Record;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::mirror::health::Health;
-use crate::kinds::mirror::source_requests::Asking;
+use crate::kinds::mirror::source_requests::{Asking, Replacement};
 use crate::kinds::{Concluded, owned};
 use crate::port::Outputs;
 use crate::state::State;
@@ -111,6 +111,8 @@ pub(crate) struct Mirror {
     /// Whether the store itself is writing.
     pub(crate) is_writing: bool,
     health: Health,
+    /// The store that answers in place of the source, until it is accepted. `None`: the last answer came from no such store.
+    replacement: Option<Replacement>,
 }
 
 #[derive(Debug)]
@@ -151,6 +153,7 @@ impl Mirror {
             upstream: Vec::new(),
             is_writing: false,
             health: Health::default(),
+            replacement: None,
         })
     }
 

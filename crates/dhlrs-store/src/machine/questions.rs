@@ -147,12 +147,17 @@ impl Store {
     pub(super) fn accept_source(&mut self, id: RequestId, out: &mut Outputs) {
         let Kind::Mirror(mirror) = &mut self.kind else {
             let message = format!("store {} is not a mirror", self.state.config.name);
-            let result = Err(Refusal::new(RefusalKind::Unsupported, message));
+            let result = Err(Refusal::new(RefusalKind::Invalid, message));
             return out.push(Output::Answer { id, result });
         };
         if self.state.takes_more(id, out) {
-            mirror.accept_source(&mut self.state);
-            self.state.tickets.answer(id, Ok(Reply::Done));
+            let result = if mirror.accept_source(&mut self.state) {
+                Ok(Reply::Done)
+            } else {
+                let message = "there is nothing to accept: no other store has answered in place of the mirror's source";
+                Err(Refusal::new(RefusalKind::Invalid, message))
+            };
+            self.state.tickets.answer(id, result);
         }
     }
 

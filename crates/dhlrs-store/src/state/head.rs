@@ -9,7 +9,7 @@ use dhlrs_wire::{Incarnation, Revision};
 
 use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
-use crate::durable::lineage::Lineage;
+use crate::durable::lineage::{Lineage, MirroredOrigin};
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::migrate;
@@ -139,7 +139,10 @@ impl Head {
             }
             Record::Succeeded(incarnation) => self.succeed(incarnation, self.revision),
             Record::Received { forward, revision } => self.lineage.note_received(forward, revision),
-            Record::MirroredOrigin(origin) => self.lineage.mirrored_origin = origin,
+            Record::MirroredOrigin(origin) => {
+                self.lineage.mirrored_origin =
+                    origin.map_or(MirroredOrigin::Any, MirroredOrigin::Log);
+            }
             Record::Change {
                 meta,
                 transaction,

@@ -205,6 +205,8 @@ fn a_mirror_holds_its_copy_of_a_replaced_source_until_the_new_one_is_accepted() 
     until_shown(&world, &edge, "//copy/tea", "3");
     edge.dhlrs(&world, &["checkpoint", "//copy"]).ok();
     hub.terminate();
+    let early = edge.dhlrs(&world, &["mirror", "//copy", "--accept"]);
+    assert!(early.fails(3).contains("nothing to accept"));
     fs::rename(world.path("hub"), world.path("volume")).unwrap();
     let hub = start("");
     holds(&edge);

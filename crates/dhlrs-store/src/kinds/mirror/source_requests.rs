@@ -3,9 +3,12 @@
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Answer, ChangedRow, ChangesAnswer, ChangesPage, Reply, Request, Revision};
+use dhlrs_wire::{
+    Answer, ChangedRow, ChangesAnswer, ChangesPage, Incarnation, Reply, Request, Revision,
+};
 
 use crate::durable::freshness::UpToDate;
+use crate::durable::lineage::MirroredOrigin;
 use crate::durable::record::Record;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::mirror::{Mirror, PendingAnswer, Phase};
@@ -39,6 +42,10 @@ pub(super) struct Asking {
     collected: Option<Collected>,
 }
 
+/// The origin of a store that has replaced the source. `None`: that store is in memory.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replacement(Option<Incarnation>);
+
 #[derive(Debug)]
 struct Collected {
     revision: Revision,
@@ -68,12 +75,16 @@ impl Mirror {
         }
     }
 
-    /// Forgets which store the source was, and requests a full copy from the first address.
-    pub(crate) fn accept_source(&mut self, state: &mut State) {
-        state.log_and_replay(Record::MirroredOrigin(None));
+    /// Follows the store that has replaced the source, and requests a full copy. Returns whether there is such a store.
+    pub(crate) fn accept_source(&mut self, state: &mut State) -> bool {
+        let Some(Replacement(origin)) = self.replacement.take() else {
+            return false;
+        };
+        state.log_and_replay(Record::MirroredOrigin(origin));
         if matches!(self.phase, Phase::Paused(_) | Phase::Asking(_)) {
             (self.since, self.asks, self.phase) = (None, 0, Phase::Paused(0));
         }
+        true
     }
 
     /// Polls again after a neighbour has disconnected. The pending poll may have been routed through that neighbour,
@@ -271,7 +282,7 @@ impl Mirror {
     /// Records which store answers at the first address. Fails if it has replaced a store on disk, of which the mirror may
     /// have the only copy.
     fn note_origin(
-        &self,
+        &mut self,
         state: &mut State,
         answer: &ChangesAnswer,
         out: &mut Outputs,
@@ -282,10 +293,11 @@ impl Mirror {
         // Any member of a cluster answers at `NAME/any`, and the members share only their strong stores.
         let is_one_store = answer.is_strong || address.node().process() != "any";
         let origin = answer.origin.filter(|_| is_one_store);
+        self.replacement = None;
         let known = state.head.lineage.mirrored_origin;
         let is_same = match (origin, known) {
-            (Some(origin), Some(known)) => origin.continues(known),
-            _ => origin == known,
+            (Some(origin), MirroredOrigin::Log(known)) => origin.continues(known),
+            (origin, known) => origin.is_none() && known == MirroredOrigin::Any,
         };
         if is_same {
             return Ok(());
@@ -293,10 +305,19 @@ impl Mirror {
         // A checkpoint of an earlier release has no origin, so the source may report another one after a restart.
         let continues = |since: Revision| answer.revision.incarnation.continues(since.incarnation);
         let has_copy = state.head.bag.root().children().next().is_some();
-        if known.is_none() || !has_copy || answer.is_refilled || self.since.is_some_and(continues) {
+        let is_guarded = match known {
+            // The copy may come from a fallback.
+            MirroredOrigin::Unknown => {
+                origin.is_some() && self.since.is_some() && self.addresses.len() == 1
+            }
+            MirroredOrigin::Any => false,
+            MirroredOrigin::Log(_) => true,
+        };
+        if !is_guarded || !has_copy || answer.is_refilled || self.since.is_some_and(continues) {
             state.log_and_replay(Record::MirroredOrigin(origin));
             return Ok(());
         }
+        self.replacement = Some(Replacement(origin));
         if let Some(cursor) = answer.page.next {
             out.push(Output::Errand {
                 errand: state.next_errand(),
