@@ -205,6 +205,13 @@ impl Reasoner {
         self.lacks_memory
     }
 
+    /// Whether a pending call has a limited number of attempts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counts_tries(&self) -> bool {
+        self.agenda.counts_tries()
+    }
+
     /// Returns the rules whose writes wait after [`Outcome::Full`](crate::Outcome::Full).
     #[doc(hidden)]
     pub fn waiting_for_room(&self) -> impl Iterator<Item = &str> {

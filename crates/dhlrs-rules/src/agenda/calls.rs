@@ -58,6 +58,10 @@ impl Agenda {
         self.outbox.add(call);
     }
 
+    pub(crate) fn counts_tries(&self) -> bool {
+        self.outbox.counts_tries()
+    }
+
     /// Restores the reaction state of an earlier process. Records are paired with their matches in the next step.
     pub(crate) fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
         let mut calls = Vec::new();

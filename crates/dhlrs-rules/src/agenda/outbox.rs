@@ -132,6 +132,11 @@ impl Outbox {
             .age_ms_max
     }
 
+    pub(super) fn counts_tries(&self) -> bool {
+        let mut callees = self.functions.values();
+        callees.any(|callee| callee.options.tries_max.is_some() && !callee.pending.is_empty())
+    }
+
     pub(super) fn is_missing(&self, function: &Text) -> bool {
         let callee = self.functions.get(function);
         callee.is_some_and(|callee| callee.options.is_missing)

@@ -85,8 +85,10 @@ impl Ruled {
         let has_grown = bytes_max.saturating_sub(last.bytes_max) > last.bytes_max / GROWTH_SHARE;
         let has_changed = self.tests_time || last.fact_steps != Some(self.fact_steps);
         let is_due = has_grown || has_changed && now_ms >= last.at_ms + last.pause_ms;
-        // A new beginning would repeat the reactions in flight.
-        let is_idle = self.under_way.is_empty() && self.next.is_none() && !self.has_history;
+        // A new beginning would repeat the reactions in flight, and forget how many of its tries a call has used.
+        let counts_tries = self.reasoner.as_deref().is_some_and(Reasoner::counts_tries);
+        let is_idle =
+            self.under_way.is_empty() && !counts_tries && self.next.is_none() && !self.has_history;
         if !is_due || !is_idle {
             return None;
         }
