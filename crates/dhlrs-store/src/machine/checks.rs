@@ -1,5 +1,6 @@
 //! Gives a store its checks.
 
+use crate::config::Authority;
 use crate::config::check::Check;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
@@ -28,17 +29,20 @@ impl Store {
         self.require_kind_with_checks()
     }
 
-    /// A store that was opened without a kind learns it from its log, so this runs again then.
+    /// A store with a log has its kind only once it is open, so this runs again then.
     pub(super) fn require_kind_with_checks(&self) -> Result<(), StoreError> {
-        let why = match self.kind {
-            _ if self.state.checks.list.is_empty() => return Ok(()),
-            Kind::Owned | Kind::Strong(_) => return Ok(()),
-            Kind::Replicated(_) => {
-                "a replicated store cannot have checks: replicas write offline, and two valid writes can merge into an invalid record. Use an owned or a strong store, or report such records with a rule"
-            }
-            Kind::Ruled(_) | Kind::Mirror(_) => {
-                "this store is derived from other stores, and cannot have checks: give them to the source store"
-            }
+        if self.state.checks.list.is_empty() {
+            return Ok(());
+        }
+        let is_replica = matches!(self.kind, Kind::Replicated(_))
+            || self.state.config.authority == Some(Authority::Replicated);
+        let has_rules = matches!(self.kind, Kind::Ruled(_)) || self.setup.ruling.is_some();
+        let why = if is_replica {
+            "a replicated store cannot have checks: replicas write offline, and two valid writes can merge into an invalid record. Use an owned or a strong store, or report such records with a rule"
+        } else if has_rules || self.is_mirror() {
+            "this store is derived from other stores, and cannot have checks: give them to the source store"
+        } else {
+            return Ok(());
         };
         Err(StoreError::new(StoreErrorKind::Config, why))
     }
