@@ -25,6 +25,7 @@ mod arguments;
 mod begin;
 mod client;
 pub mod command;
+mod directory;
 mod error;
 mod maintenance;
 mod migrate;

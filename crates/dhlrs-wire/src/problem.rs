@@ -216,7 +216,7 @@ kinds! {
         "correct the sender, the broker or the pattern of --consume; the log names each refused topic, and other messages are not affected";
     /// A mirror is incomplete, stale, or cannot follow its source.
     MirrorFailing, "mirror_failing",
-        "check that the source is running and is connected; `dhlrs mirror` has the details";
+        "if the message names no remedy, check that the source is running and is connected; `dhlrs mirror` has the details";
     /// A rule has exceeded its limit on reactions or on matches, or all rules of a store are out of service.
     RuleStopped, "rule_stopped",
         "correct the rules or their sources; `dhlrs rules status` has the details";
@@ -234,7 +234,7 @@ kinds! {
         "stop that process, or give it the cluster's version and options and an empty directory";
     /// Another cluster member has different options from this member.
     MemberOptions, "member_options",
-        "restart the members one by one, with the same options";
+        "restart the members one by one, with the same options; compare their saved options with `dhlrs setup list`, and drop the unwanted ones";
     /// The disk of a member, or the link to it, is too slow for the election timeout.
     MemberSlow, "member_slow",
         "give all members a longer --election-timeout, or start the affected member with --never-vote";

@@ -31,7 +31,7 @@ fn no_import_of_the_engine_points_up() {
 fn no_import_of_the_node_points_up() {
     check(
         "dhlrs-node",
-        "examples error clock entropy config disk mailbox net runtime api topics admin node",
+        "examples error supervisor clock entropy config disk setup mailbox net runtime api topics admin node",
     );
 }
 
@@ -63,7 +63,7 @@ fn no_import_of_the_cluster_points_up() {
 fn no_import_of_the_program_points_up() {
     check(
         "dhlrs-cli",
-        "error output render process values command arguments client \
+        "error output render process values command arguments client directory \
          read write resolved replicated node_admin rules maintenance begin program main",
     );
 }

@@ -2,7 +2,6 @@
 
 mod capacity;
 pub(crate) mod cluster;
-pub(crate) mod directory;
 pub(crate) mod functions;
 pub(crate) mod http;
 pub(crate) mod reloading;
@@ -15,7 +14,7 @@ use dhlrs::cluster::{hide_from_git, host_name};
 use dhlrs::{Identity, Node, NodeBuilder, PublicKey, Setup};
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_path::NodeName;
-use dhlrs_storage::file_names::IDENTITY;
+use dhlrs_storage::file_names::{FORMAT, IDENTITY};
 use dhlrs_wire::access::PrincipalKind;
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
@@ -26,6 +25,7 @@ use crate::begin::serve::store_options::{stores, with_limits};
 use crate::begin::serve::topics::with_brokers;
 use crate::client::{identity_file, node_name};
 use crate::command::{DEFAULT_URL, ServeArgs};
+use crate::directory;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::maintenance::version;
 use crate::output::Output;
@@ -51,6 +51,7 @@ pub(crate) async fn serve(
         directory::check(&dir, &args, json)?;
         args.data = Some(dir);
     }
+    let is_new = (args.data.as_ref()).is_some_and(|dir| !dir.join(FORMAT).exists());
     let root_key = args.root_key.as_deref().map(root_key).transpose()?;
     let root = root_key.as_ref().map(Identity::key);
     let files = Reloading::open(&args)?;
@@ -67,7 +68,7 @@ pub(crate) async fn serve(
         .report_commit(version::commit())
         .await;
     match &args.data {
-        Some(dir) => directory::announce(dir),
+        Some(dir) => directory::announce(dir, is_new),
         None => note("everything is kept in memory, and is lost when this process exits"),
     }
     let has_joined = args

@@ -242,7 +242,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::SnapshotExpired => "repeat the read",
         RefusalKind::Compacted { .. } => {
-            "with --from, begin with the oldest revision that the store keeps, or omit the option. With --at, specify \
+            "read the present state, and watch from there. With --from, begin with the oldest revision that the store keeps. With --at, specify \
              a later time, or use a node that runs with --keep-history"
         }
         RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows the syntax",

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use dhlrs::{NodeError, Setup, SetupKind, SetupPart};
+use dhlrs::{NodeError, NodeErrorKind, Setup, SetupKind, SetupPart};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
 use dhlrs_storage::{DataDir, OsVfs};
 use serde_json::json;
 
-use crate::begin::serve::directory::given_or_default;
 use crate::command::{SetupAction, SetupArgs};
+use crate::directory::given_or_default;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
@@ -56,7 +56,12 @@ fn remove(
     value: Option<&str>,
     json: bool,
 ) -> Result<Vec<Line>, Failure> {
-    let removed = Setup::remove(dir, kind, value)?;
+    let removed = Setup::remove(dir, kind, value).map_err(|error| match error.kind() {
+        NodeErrorKind::Config => {
+            Failure::from(error).hint("add one of these values to the command")
+        }
+        _ => error.into(),
+    })?;
     if removed.is_empty() {
         let what = value.map_or(kind.to_string(), |value| format!("{kind} {value}"));
         return Err(

@@ -8,6 +8,7 @@ use dhlrs::files::{
 use serde_json::{Value, json};
 
 use crate::command::VerifyArgs;
+use crate::directory::check_setup;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::progress::{follow_bytes, progress_bar};
@@ -68,7 +69,10 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
             format!("damaged: {}", counted(bad_spool_files as u64, "spool file")),
         )
         .hint(SPOOL_HINT)),
-        (0, 0) => Ok(Exit::Done),
+        (0, 0) => match check_setup(&args.dir) {
+            Ok(()) => Ok(Exit::Done),
+            Err(failure) => Err(Failure::new(FailureKind::CheckFailed, failure.to_string()).hint("the stores are intact")),
+        },
         (0, _) => Err(Failure::new(
             FailureKind::CheckFailed,
             format!("damaged: {}", counted(bad_blobs as u64, "blob")),

@@ -41,14 +41,16 @@ fn each_name_keeps_its_data_in_a_folder_that_git_ignores() {
         ("", ".dhlrs/main"),
         ("--name hill/main", ".dhlrs/hill/main"),
         ("--name main/stores", ".dhlrs/main.machine/stores"),
+        ("--name shop/1", ".dhlrs/shop/1.process"),
         ("--name ../Up", ".dhlrs/%2e%2e/%55p"),
     ];
     for (options, folder) in folders {
         let node = serve(&world, options);
         node.dhlrs(&world, &["set", "//main/here", folder]).ok();
         let absolute = world.path(folder).canonicalize().unwrap();
-        let log = node.terminate().err;
-        assert!(log.contains(absolute.to_str().unwrap()), "{log}");
+        until("the log names the folder", || {
+            node.log().contains(absolute.to_str().unwrap())
+        });
     }
     for (options, folder) in folders {
         let read = serve(&world, options).dhlrs(&world, &["get", "//main/here"]);
@@ -81,6 +83,19 @@ fn the_name_is_saved_and_a_given_name_replaces_it() {
     assert_eq!(serve(&world, "--data d").name, "first/main");
     serve(&world, "--data d --name second/main").terminate();
     assert_eq!(serve(&world, "--data d").name, "second/main");
+}
+
+#[test]
+fn the_default_name_as_an_option_opens_the_same_node() {
+    let world = World::new();
+    let unnamed = serve(&world, "");
+    let (name, key) = (unnamed.name.clone(), unnamed.key.clone());
+    unnamed.terminate();
+    assert_eq!(serve(&world, &format!("--name {name}")).key, key);
+
+    let world = World::new();
+    let key = serve(&world, &format!("--name {name}")).key.clone();
+    assert_eq!(serve(&world, "").key, key);
 }
 
 #[test]
@@ -144,14 +159,14 @@ fn an_omitted_forward_collects_in_its_mode_and_sends_only_when_it_is_given_again
     assert_eq!(problems(&world, &shop), ["forward_paused"]);
     let store = &status(&world, &shop)["stores"][0];
     assert_eq!(store["forwards"][0]["phase"], "paused");
-    assert_eq!(store["backlogs"][0]["changes"], 2);
+    assert_eq!(store["backlogs"][0]["changes"], 3);
     shop.terminate();
     centre.dhlrs(&world, &["get", "//main/shop"]).fails(1);
 
     let shop = serve(&world, &given);
     centre.dhlrs(&world, &["wait", "//main/shop.b"]).ok();
     let archive = centre.dhlrs(&world, &["get", "//main/shop"]).ok();
-    assert_eq!(archive.trim(), r#"{"a":1,"b":2}"#);
+    assert_eq!(archive.replace('\n', ""), r#"{"a":1,"b":2}"#);
     assert_eq!(problems(&world, &shop), [""; 0]);
 }
 
@@ -211,6 +226,7 @@ fn a_refused_start_saves_nothing_and_a_damaged_file_is_not_ignored() {
     world.file("d/setup", "{\"parts\": [");
     let refused = run(&world, start);
     assert!(refused.err.contains("d/setup is damaged"), "{refused:?}");
+    assert!(run(&world, "dhlrs verify d").fails(1).contains("d/setup"));
 }
 
 #[test]

@@ -69,6 +69,15 @@ impl Merge {
                 .extend(other_parts(&store, options).map(SetupPart));
         }
         self.replaced.extend(self.given.iter().map(SetupPart::key));
+        for part in &self.saved.parts {
+            if self.replaced.contains(&part.key()) && !self.given.contains(part) {
+                warn!(
+                    "this start replaces the saved option {} {}",
+                    part.kind(),
+                    part.value()
+                );
+            }
+        }
     }
 
     fn take_topics(&mut self, store: &str, options: &mut StoreOptions) {

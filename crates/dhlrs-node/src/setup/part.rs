@@ -83,7 +83,7 @@ pub(crate) enum Part {
     },
 }
 
-/// The mode of a forward. A paused forward needs it, because the mode decides which changes enter the backlog.
+/// The mode of a forward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum SavedMode {

@@ -6,8 +6,9 @@ use serde_json::json;
 use crate::begin::serve::http::Server;
 use crate::begin::serve::reloading::Reloading;
 use crate::begin::serve::store_options::with_bindings;
-use crate::begin::serve::{directory, extended, say_ready, say_who_may_connect};
+use crate::begin::serve::{extended, say_ready, say_who_may_connect};
 use crate::command::ServeArgs;
+use crate::directory;
 use crate::error::{Exit, Failure};
 use crate::maintenance::version;
 use crate::output::notes::remark;
@@ -26,7 +27,7 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let http = Server::open(&args, &files).await?;
     let http_url = http.url();
     let mut prepared = Prepared::open(config(&args, json)).await?;
-    directory::announce(prepared.directory());
+    directory::announce(prepared.directory(), false);
     let further = args.listen.get(1..).unwrap_or_default();
     let builder = extended(
         prepared.node_builder(),

@@ -14,6 +14,9 @@ use crate::serving::forward::sender::Sending;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::State;
 
+pub(super) const UNSAVED_OUTLET: &str = "the store has a forward or publication that this start omits, and that the data directory has \
+     not saved. To keep its backlog, restart with that option now: the next checkpoint drops it";
+
 /// The parts of a store that forwards and publications work with.
 #[derive(Debug)]
 pub(crate) struct Forwarding<'a> {
@@ -80,9 +83,7 @@ impl Forwarding<'_> {
         let has_unknown = !self.unknown_forwards().is_empty() || !self.unknown_topics().is_empty();
         self.forwards.spooling.spares_orphans &= has_unknown;
         if self.forwards.spooling.spares_orphans {
-            let warning = "the store has a forward or publication that this start omits, and that the data directory has not \
-                           saved. To keep its backlog, restart with that option now: the next checkpoint drops it";
-            return out.push(Output::Warning(warning.to_owned()));
+            return out.push(Output::Warning(UNSAVED_OUTLET.to_owned()));
         }
         self.end_publications();
         self.end_forwards(out);

@@ -7,6 +7,7 @@ use crate::config::outlets::ForwardMode;
 use crate::durable::chunk::Amount;
 use crate::durable::gap::{Foreign, Gaps, Goal};
 use crate::serving::forward::forward_state::Running;
+use crate::serving::forward::lifecycle::UNSAVED_OUTLET;
 use crate::serving::forward::outlet::{FOREIGN, Outlet, describe};
 use crate::serving::forward::spooling::failure_text;
 use crate::serving::forward::{Duty, Forwards, reported_gaps};
@@ -79,6 +80,9 @@ impl Forwards {
             problems.extend(self.gap_problem(&publishing.outlet, ProblemKind::TopicGap, head));
         }
         problems.extend(reported_gaps::open(head).map(|(_, gap)| gap.problem(self.sender.store())));
+        if self.spooling.spares_orphans {
+            problems.push(Problem::new(ProblemKind::ForwardPaused, UNSAVED_OUTLET));
+        }
         let large = self.outlets().filter_map(Outlet::size_problem);
         problems.extend(large.map(|text| Problem::new(ProblemKind::BacklogLarge, text)));
         let failure = self.spooling.failure.as_deref().map(failure_text);
