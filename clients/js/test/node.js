@@ -43,7 +43,7 @@ export class TestNode {
     this.url ||= `http://127.0.0.1:${await freePort()}`;
     const listeners = ["--listen", this.listenUrl, "--http", new URL(this.url).host];
     const all = ["serve", ...listeners, ...this.#arguments, ...more];
-    if (!all.some((word) => /^--(data|cluster)\b/.test(word))) all.push("--memory");
+    if (!all.some((word) => /^--(data|cluster|config)\b/.test(word))) all.push("--memory");
     this.#process = spawn(program, all, { cwd: this.folder, stdio: ["ignore", "pipe", "pipe"] });
     this.#exit = once(this.#process, "close");
     let log = "";

@@ -33,7 +33,7 @@ class Node:
         out = self.folder / "out"
         listeners = ["--listen", self._listen, "--http", self.url.removeprefix("http://")]
         arguments = [*self._arguments, *more]
-        if not any(word.startswith(("--data", "--cluster")) for word in arguments):
+        if not any(word.startswith(("--data", "--cluster", "--config")) for word in arguments):
             arguments.append("--memory")
         with out.open("w") as stdout, (self.folder / "log").open("a") as stderr:
             self._process = subprocess.Popen(

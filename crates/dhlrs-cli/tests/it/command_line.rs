@@ -255,7 +255,11 @@ fn mistakes_are_reported_with_a_remedy() {
         FailureKind::Usage,
         "dhlrs key",
     );
-    refuses(&["serve", "--restored"], FailureKind::Usage, "--data");
+    refuses(
+        &["serve", "--restored", "--memory"],
+        FailureKind::Usage,
+        "--memory",
+    );
     refuses(&["serve", "--name", "here"], FailureKind::Usage, "--name");
     refuses(
         &["import", "//main", "f", "--typed", "--key", "id"],

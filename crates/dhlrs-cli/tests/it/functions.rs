@@ -158,7 +158,7 @@ fn an_engine_evaluates_for_another_in_one_trace() {
     world.file("far.rules", text);
     let mut far = traced(
         &world,
-        "serve|--listen|ws://127.0.0.1:0|--http|127.0.0.1:0|--store|main|--store|r=rules:far.rules",
+        "serve|--memory|--listen|ws://127.0.0.1:0|--http|127.0.0.1:0|--store|main|--store|r=rules:far.rules",
     );
     let near = with_job(
         &world,

@@ -198,7 +198,7 @@ fn mistakes_with_a_root_are_reported() {
         2,
         "dhlrs key --identity none.key",
     );
-    fails(&["--root-key", "root.key"], 2, "needs --data");
+    fails(&["--root-key", "root.key", "--memory"], 2, "--memory");
     let other = world.path("other");
     let kept = ["--root-key", "root.key", "--data", text(&other)];
     fails(&kept, 2, "no store of this node has the root");

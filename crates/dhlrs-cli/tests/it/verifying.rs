@@ -14,7 +14,10 @@ fn written(world: &World) -> (String, PathBuf) {
     }
     let busy = world.dhlrs(&["verify", &dir]);
     assert!(busy.fails(3).contains("stop that process"));
-    assert!(busy.err.contains("`serve` can"), "verify has no --data");
+    assert!(
+        busy.err.contains("a second `serve`"),
+        "verify has no --data"
+    );
     server.terminate();
     let store = world.path("data/stores/main");
     let mut names: Vec<PathBuf> = fs::read_dir(store)

@@ -165,7 +165,14 @@ impl World {
         if emulated_program().is_some() && !has("--access") {
             all.extend(["--allow", "any"].map(OsStr::new));
         }
-        if !["--data", "--cluster", "--config"].into_iter().any(has) {
+        let names_directory = |word: &S| {
+            let option = word
+                .as_ref()
+                .to_str()
+                .and_then(|word| word.split('=').next());
+            matches!(option, Some("--data" | "--cluster" | "--config"))
+        };
+        if !words.iter().any(names_directory) {
             all.push("--memory".as_ref());
         }
         let url = (!has("--listen")).then(free_url);
@@ -237,12 +244,21 @@ impl Server {
         drop(self);
     }
 
-    /// Sends SIGTERM. Returns the exit code and the log.
+    pub(crate) fn log(&self) -> String {
+        self.process.log()
+    }
+
+    /// Sends SIGTERM. Returns the exit code, and the log without the line that names the data directory.
     pub(crate) fn terminate(mut self) -> Done {
+        let code = self.process.stop("-TERM").unwrap().code().unwrap_or(-1);
+        let log = self.process.log();
+        let lines = log.split_inclusive('\n');
         Done {
-            code: self.process.stop("-TERM").unwrap().code().unwrap_or(-1),
+            code,
             out: String::new(),
-            err: self.process.log(),
+            err: lines
+                .filter(|line| !line.contains(" data is kept in /"))
+                .collect(),
         }
     }
 }

@@ -27,8 +27,12 @@ fn a_broker_that_the_build_lacks() {
 #[cfg(feature = "nats")]
 #[test]
 fn a_publication_that_would_forget() {
-    let mistake = (2, "usage", "need --data", "--data DIR");
-    alone(&World::new(), &serve(&["--publish", PUBLISH]), mistake);
+    let mistake = (2, "usage", "need a data directory", "--memory");
+    alone(
+        &World::new(),
+        &serve(&["--memory", "--publish", PUBLISH]),
+        mistake,
+    );
 }
 
 #[cfg(feature = "nats")]

@@ -87,7 +87,7 @@ const DEPENDANTS: [&str; 8] = [
     "cluster peer size shards session-timeout election-timeout drain-timeout check forward",
 ];
 /// The options without which a start is refused. Another test may have the default port of `--listen`.
-const REQUIRED: [&str; 3] = ["function", "shards", "listen"];
+const REQUIRED: [&str; 4] = ["function", "root-key", "shards", "listen"];
 const CASES_AT_ONCE: usize = 4;
 
 fn name_of(option: &str) -> &str {
@@ -287,6 +287,13 @@ fn gateway_files(world: &World) {
     );
     let line = "mkdir app && chmod 600 key.pem credentials.toml tokens jwt && chmod 700 mail.sh && dhlrs key --identity root.key";
     run(world, line).ok();
+    // With `--connect`, a new root-key node first waits for its peers.
+    let root = serve(
+        world,
+        "--name shop/main --data node --root-key root.key --store field=replicated",
+    );
+    root.dhlrs(world, &["set", "//field/first", "1"]).ok();
+    root.terminate();
 }
 
 #[test]
