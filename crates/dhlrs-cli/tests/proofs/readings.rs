@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use dhlrs_process_testkit::{ChildProcess, PATIENCE, poll};
+use dhlrs_process_testkit::{ChildProcess, PATIENCE, poll, until};
 
 use crate::node::{Node, STORE, at};
 
@@ -103,6 +103,10 @@ pub(crate) fn reach(subject: &str, goal: u64, number: impl Fn() -> u64) {
 
 /// The number of readings that the topic has taken, by the status of the gateway.
 pub(crate) fn published(gateway: &Node) -> u64 {
+    // After a start, the status lists the topic once the broker has answered or failed.
+    until("the status has the topic", || {
+        gateway.status().pointer("/topics/0").is_some()
+    });
     let waiting = status_number(gateway, "/topics/0/waiting");
     status_number(gateway, "/stores/0/revision").saturating_sub(waiting)
 }
