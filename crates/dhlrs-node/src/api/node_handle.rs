@@ -46,7 +46,7 @@ impl NodeHandle {
     /// The supervisor, for the essential tasks of other crates.
     #[doc(hidden)]
     #[must_use]
-    pub fn supervisor(&self) -> &crate::Supervisor {
+    pub fn supervisor(&self) -> &crate::supervisor::Supervisor {
         &self.shared.supervisor
     }
 

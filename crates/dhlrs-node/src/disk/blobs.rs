@@ -139,7 +139,7 @@ impl BlobDisk {
         data: Option<Arc<dyn DataDirectory>>,
         has_stores: bool,
         inputs: mpsc::Sender<Input>,
-        supervisor: &crate::Supervisor,
+        supervisor: &crate::supervisor::Supervisor,
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
