@@ -149,15 +149,15 @@ fn a_cluster_without_a_secret_admits_no_member_of_another_user() {
         let site = Site::new();
         let member = site.spawn(site.serve(&words(&format!("--size 1 {options}"))));
         let far = Tunnel::Stranger.to(&member.ready().1);
-        let line = format!(
-            "--size 1 --data other --listen {} --peer {far}",
-            site.url(3)
-        );
+        // The member dials the site's addresses. There it would meet the other process without the tunnel, as its own user.
+        let [port] = dhlrs_broker_testkit::free_ports().unwrap();
+        let address = format!("127.0.0.1:{port}");
+        let line = format!("--size 1 --data other --listen ws://{address} --peer {far}");
         let other = Member::of(&mut site.serve(&words(&line)));
         member.says("a cluster without a secret admits only processes of its own user");
         other.says("$DHLRS_SECRET");
         let members = site.dhlrs_at(&member, &["cluster", "members"]).ok();
-        assert!(!members.contains(&site.peers()[3]), "{members}");
+        assert!(!members.contains(&address), "{members}");
     }
 }
 
