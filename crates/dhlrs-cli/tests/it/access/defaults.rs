@@ -10,7 +10,7 @@ use super::words;
 use crate::cluster::member::{Member, Site};
 use crate::desk::says;
 use crate::status::problems;
-use crate::world::{Done, Server, World};
+use crate::world::{Done, Server, World, free_url};
 
 const LONG: &str = "--timeout 60s";
 
@@ -150,14 +150,14 @@ fn a_cluster_without_a_secret_admits_no_member_of_another_user() {
         let member = site.spawn(site.serve(&words(&format!("--size 1 {options}"))));
         let far = Tunnel::Stranger.to(&member.ready().1);
         // The member dials the site's addresses. There it would meet the other process without the tunnel, as its own user.
-        let [port] = dhlrs_broker_testkit::free_ports().unwrap();
-        let address = format!("127.0.0.1:{port}");
-        let line = format!("--size 1 --data other --listen ws://{address} --peer {far}");
+        let url = free_url();
+        let line = format!("--size 1 --data other --listen {url} --peer {far}");
         let other = Member::of(&mut site.serve(&words(&line)));
         member.says("a cluster without a secret admits only processes of its own user");
         other.says("$DHLRS_SECRET");
         let members = site.dhlrs_at(&member, &["cluster", "members"]).ok();
-        assert!(!members.contains(&address), "{members}");
+        let address = url.trim_start_matches("ws://");
+        assert!(!members.contains(address), "{members}");
     }
 }
 
