@@ -1,9 +1,12 @@
 //! Edits use paths and positions, so the caller need not know the current state of the tree.
 
+use std::sync::Arc;
+
 use dhlrs_path::Path;
 
 use crate::{
     Attributes, Branch, Content, EditError, EditErrorKind, Label, Name, Position, ResolverRef,
+    document::Action,
     fit::{check_attributes, check_rows, check_value},
 };
 
@@ -127,9 +130,25 @@ pub enum Edit {
         #[cfg_attr(feature = "serde", serde(with = "crate::serde_impls::path"))]
         path: Path<'static>,
     },
+    /// Writes a document or a value of a serde type; see `Edit::set_from`. A store and a reactive tree turn this edit
+    /// into the others. A plain [`Bag`](crate::Bag) refuses it.
+    Document {
+        /// The path of the node.
+        #[cfg_attr(feature = "serde", serde(with = "crate::serde_impls::path"))]
+        path: Path<'static>,
+        /// The operation.
+        action: Arc<Action>,
+    },
 }
 
 impl Edit {
+    /// Creates a step of a document write.
+    #[doc(hidden)]
+    pub fn document(path: Path<'static>, action: Action) -> Self {
+        let action = Arc::new(action);
+        Self::Document { path, action }
+    }
+
     /// Creates a `Set` edit that writes only the content.
     pub fn set(path: Path<'static>, content: impl Into<Content>) -> Self {
         Self::Set {
@@ -169,6 +188,7 @@ impl Edit {
             Self::SetAttributes { attributes, .. } => check_attributes(Some(attributes)),
             Self::Replace { branch, .. } | Self::Merge { branch, .. } => check_rows(branch),
             Self::Sort { by, .. } if by.terms.len() > SORT_TERMS_MAX => Err(EditErrorKind::Limit),
+            Self::Document { action, .. } => action.check(),
             _ => Ok(()),
         };
         fits.map_err(|kind| EditError::new(kind, self.path().clone()))
@@ -188,8 +208,41 @@ impl Edit {
             | Self::Replace { path, .. }
             | Self::Merge { path, .. }
             | Self::Invalidate { path }
-            | Self::Materialise { path } => path,
+            | Self::Materialise { path }
+            | Self::Document { path, .. } => path,
         }
+    }
+
+    #[doc(hidden)]
+    pub fn path_mut(&mut self) -> &mut Path<'static> {
+        match self {
+            Self::Set { path, .. }
+            | Self::SetAttributes { path, .. }
+            | Self::SetResolver { path, .. }
+            | Self::Remove { path }
+            | Self::Move { path, .. }
+            | Self::Rename { path, .. }
+            | Self::Sort { path, .. }
+            | Self::Clear { path }
+            | Self::Replace { path, .. }
+            | Self::Merge { path, .. }
+            | Self::Invalidate { path }
+            | Self::Materialise { path }
+            | Self::Document { path, .. } => path,
+        }
+    }
+
+    /// Returns the path of the edited node, and the destination of a move.
+    #[doc(hidden)]
+    pub fn paths(&self) -> impl Iterator<Item = &Path<'static>> {
+        let to = match self {
+            Self::Move { to, .. } => Some(to),
+            Self::Document { action, .. } if let Action::Move { list, .. } = &**action => {
+                list.as_ref()
+            }
+            _ => None,
+        };
+        [self.path()].into_iter().chain(to)
     }
 }
 

@@ -53,6 +53,8 @@ pub enum EditErrorKind {
     BadPath,
     /// A limit that has no error kind of its own was exceeded.
     Limit,
+    /// Only a store or a reactive tree accepts this edit. In a plain bag, use `Bag::set_from`.
+    Unplanned,
 }
 
 impl EditError {
@@ -106,6 +108,7 @@ impl fmt::Display for EditError {
         }
         match self.kind {
             EditErrorKind::Missing => f.write_str("missing"),
+            EditErrorKind::Unplanned => f.write_str("a plain bag cannot apply `Edit::set_from`: use `Bag::set_from`"),
             EditErrorKind::Exists => f.write_str("exists already"),
             EditErrorKind::Cycle => f.write_str("cannot be moved into itself"),
             EditErrorKind::PreconditionFailed => f.write_str("the precondition does not hold"),

@@ -44,6 +44,8 @@ mod children;
 mod decimal;
 mod diff;
 mod direct;
+#[doc(hidden)]
+pub mod document;
 mod draft;
 mod edit;
 mod error;

@@ -5,6 +5,7 @@
 
 mod index;
 mod item_ranks;
+pub(crate) mod labels;
 pub(crate) mod numbers;
 mod rank;
 

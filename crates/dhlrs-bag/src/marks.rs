@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 use dhlrs_path::Path;
 
 pub use crate::list::Rank;
+pub use crate::list::labels::{is_first_label, scalar_label, short_label};
 pub use crate::list::numbers::{by_number, by_numbers, edit_by_numbers, keep_numbers};
 use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Value, slot::View, walk::Open};
 
@@ -32,6 +33,7 @@ pub fn attribute(name: &'static str, value: impl Into<Value>) -> Attributes {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Shape {
     /// The bag is a list. This applies only while every child has [a valid item label](is_item).
     List,
@@ -91,13 +93,15 @@ pub fn is_number(label: &str) -> bool {
     label.bytes().all(|byte| byte.is_ascii_digit()) && (label.len() == 1 || !label.starts_with('0'))
 }
 
-/// Returns whether the label is a valid item label: a number, or a label of the form that `append` generates.
+/// Returns whether the label is a valid item label: a number, the label of an item of a first list, or a UUID.
 pub fn is_item(label: &str) -> bool {
     let fits = |(at, byte)| match at {
         8 | 13 | 18 | 23 => byte == b'-',
         _ => matches!(byte, b'0'..=b'9' | b'a'..=b'f'),
     };
-    is_number(label) || label.len() == 36 && label.bytes().enumerate().all(fits)
+    is_number(label)
+        || is_first_label(label)
+        || label.len() == 36 && label.bytes().enumerate().all(fits)
 }
 
 /// Compares labels. Numeric labels sort first, by value; all other labels follow in byte order.

@@ -173,6 +173,7 @@ impl<'a> Judge<'a> {
                 Ok(())
             }
             Edit::Materialise { path } => self.materialise(path),
+            Edit::Document { .. } => Err(Kind::Unplanned.into()),
         }
     }
 

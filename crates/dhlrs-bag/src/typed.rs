@@ -3,6 +3,7 @@
 use dhlrs_path::{Path, Query};
 use serde::{Serialize, de::DeserializeOwned};
 
+use crate::document::{Action, Document, Placement};
 use crate::{Bag, BagNode, Content, Edit, Tree, Value};
 
 mod error;
@@ -88,23 +89,29 @@ impl Content {
 
     /// Converts a value to rows: one for the value itself, then one for each descendant. Reserved attributes mark the
     /// lists, and store keys that are not valid labels. Labels may repeat.
-    #[doc(hidden)]
-    pub fn marked_rows<T: Serialize + ?Sized>(value: &T) -> Result<Vec<crate::Row>, TypedError> {
+    pub(crate) fn marked_rows<T: Serialize + ?Sized>(
+        value: &T,
+    ) -> Result<Vec<crate::Row>, TypedError> {
         writer::rows(value, true)
     }
 }
 
 impl Edit {
-    /// Like [`Edit::set`], for a value of a serde type.
+    /// Like [`Edit::set`], for a value of a serde type. The store keeps the files, attributes and TTLs of the fields and
+    /// items that stay.
     ///
     /// # Errors
-    /// The errors of [`Content::from_type`], with the path of the part that cannot be written.
+    /// The errors of [`Content::from_type`], with the path of the part that cannot be written. Any string can be a key.
     pub fn set_from<T: Serialize + ?Sized>(
         path: Path<'static>,
         value: &T,
     ) -> Result<Self, TypedError> {
-        let content = Content::from_type(value).map_err(|error| error.below(&path))?;
-        Ok(Self::set(path, content))
+        let document = Document::from_type(value).map_err(|error| error.below(&path))?;
+        let placement = Placement {
+            is_typed: true,
+            ..Placement::default()
+        };
+        Ok(Self::document(path, Action::Set(document, placement)))
     }
 }
 

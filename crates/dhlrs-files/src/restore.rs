@@ -405,6 +405,7 @@ impl Restoring<'_> {
             match self
                 .store
                 .transaction(whole)
+                .literal()
                 .reason(self.reason)
                 .timeout(self.timeout)
                 .outcome()
@@ -429,6 +430,7 @@ impl Restoring<'_> {
             let written = self
                 .store
                 .batch(part)
+                .literal()
                 .reason(self.reason)
                 .timeout(self.timeout)
                 .outcome()

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
-use dhlrs_bag::formats::text_to_json;
-use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
-use dhlrs_json::document::PlanError;
+use dhlrs_bag::{Attributes, Content, Edit, Label, Position, Precondition, Value};
+use dhlrs_json::document::{Action, NewItem, Placement, Steps, last_label};
+use dhlrs_json::placed_members;
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{Note, Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
+use dhlrs_wire::{Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 
 use crate::access::{check_edit, check_place, keys};
 use crate::request::body;
@@ -68,45 +68,53 @@ impl Writer<'_> {
 
     pub(crate) async fn append_typed(&self) -> Result<Response, Failure> {
         self.parameters
-            .only(&["typed", "reason", "add", "ttl", "lock"])?;
-        let bag = self.target.bag_node()?;
-        let (path, answer) = self.append_content(bag).await?;
-        // A retry plans a different label than the first attempt.
-        let path = answer
-            .receipt
-            .as_deref()
-            .map_or(Ok(path), |label| bag.child(label))?;
-        let label = path.last().map(|step| step.to_string()).unwrap_or_default();
-        let more = format!(
-            r#","label":{},"path":{}"#,
-            text_to_json(&label),
-            text_to_json(path.as_str())
+            .only(&["typed", "reason", "add", "ttl", "lock", "list", "keyed"])?;
+        let (content, attributes) = body::typed_content(&self.body)?;
+        let written = set(
+            self.target.bag_node()?.clone(),
+            (Some(content.clone()), attributes.clone()),
         );
-        Ok(with_header(
-            self.written(StatusCode::CREATED, &answer, &more),
-            header::LOCATION,
-            self.location(&label),
-        ))
+        check_edit(self.principal, self.target, &self.store, &written).await?;
+        self.append(NewItem::Content(content), attributes, None)
+            .await
     }
 
-    async fn append_content(
+    async fn append(
         &self,
-        bag: &Path<'static>,
-    ) -> Result<(Path<'static>, WriteOutcome), Failure> {
-        let (content, attributes) = body::typed_content(&self.body)?;
-        let path = self
-            .store
-            .append(bag, dhlrs_bag::Value::Null)
-            .path()
-            .clone();
-        if path.is_root() {
-            return Err(Failure::refused(
-                RefusalKind::Invalid,
-                format!("cannot add a child to {bag}: its path would be too deep or too long"),
-            ));
-        }
-        let edit = set(path.clone(), (Some(content), attributes));
-        Ok((path, self.write(vec![edit], Receipt::Label).await?))
+        item: NewItem,
+        attributes: Option<Attributes>,
+        position: Option<Position>,
+    ) -> Result<Response, Failure> {
+        let bag = self.target.bag_node()?;
+        let path = self.store.append(bag, Value::Null).path().clone();
+        let label = Label::new(&last_label(&path)).map_err(|_| {
+            let message =
+                format!("cannot add a child to {bag}: its path would be too deep or too long");
+            Failure::refused(RefusalKind::Invalid, message)
+        })?;
+        let action = Action::Insert {
+            item,
+            label: Some(label.clone()),
+            placement: Placement {
+                attributes,
+                position,
+                ..Placement::default()
+            },
+            shape: None,
+        };
+        let action = action.into_shape(
+            self.parameters.flag("list")?,
+            self.parameters.flag("keyed")?,
+        );
+        let steps = self.steps(vec![Edit::document(bag.clone(), action)])?;
+        let outcome = self
+            .send(steps, &path, Receipt::Label)
+            .await
+            .map_err(|(_, failure)| failure)?;
+        // A retry has another label than the first attempt.
+        let label = outcome.receipt.as_deref().unwrap_or(&label);
+        let answer = self.written(StatusCode::CREATED, &outcome, &placed_members(bag, label));
+        Ok(with_header(answer, header::LOCATION, self.location(label)))
     }
 
     /// The location is relative, so that it works behind a proxy with a path prefix.
@@ -158,36 +166,64 @@ impl Writer<'_> {
         receipt: Receipt,
     ) -> Result<WriteOutcome, Failure> {
         let path = self.target.path()?;
-        let (precondition, since) = self.conditions()?;
-        let subject = match edits.last() {
-            Some(appended) if receipt == Receipt::Label => appended.path().clone(),
-            _ => path.clone(),
-        };
-        let check = precondition.map(|condition| dhlrs_json::check_edit(path, condition));
-        let edits = Vec::from_iter(
-            check
-                .into_iter()
-                .chain(edits.into_iter().map(GuardedEdit::from)),
-        );
-        for guarded in &edits {
-            check_edit(self.principal, self.target, &self.store, &guarded.edit).await?;
+        let written = self.send(self.steps(edits)?, path, receipt).await;
+        let mut outcome = written.map_err(|(_, failure)| failure)?;
+        if self.parameters.flag("typed")? {
+            dhlrs_wire::Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
         }
-        let mut write = self.store.transaction(edits);
-        if let Some(since) = since {
-            let bag_node = path.without_query().into_owned();
-            check_place(self.principal, Right::Write, self.target, &bag_node)?;
-            write = write.guard(bag_node, since);
-        }
-        let mut outcome = self
-            .send_with_options(write, &subject, Some(receipt))
-            .await
-            .map_err(|mut failure| {
-                // The store's edit numbers mean nothing to the caller.
-                failure.take_edit();
-                failure
-            })?;
-        Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
         Ok(outcome)
+    }
+
+    /// Gives the preconditions in the request's headers to the first edit.
+    fn steps(&self, edits: Vec<Edit>) -> Result<Steps, Failure> {
+        let (mut precondition, mut since) = self.conditions()?;
+        let mut steps = Steps::default();
+        for edit in edits {
+            steps.push(edit, precondition.take(), since.take());
+        }
+        Ok(steps)
+    }
+
+    /// Checks the caller's rights, and sends the steps. An error has the index of its step, if that is known.
+    async fn send(
+        &self,
+        steps: Steps,
+        subject: &Path<'static>,
+        receipt: Receipt,
+    ) -> Result<WriteOutcome, (Option<usize>, Failure)> {
+        for (index, step) in steps.edits.iter().enumerate() {
+            self.check_rights(&step.edit)
+                .await
+                .map_err(|failure| (Some(index), failure))?;
+        }
+        let only = (steps.edits.len() == 1 && steps.guards.is_empty()).then_some(0);
+        let write = self
+            .parameters
+            .flag("parts")
+            .map(|parts| self.store.write_steps(steps, parts));
+        let write = write.and_then(|write| self.with_options(write, subject, receipt));
+        match write.map_err(|failure| (None, failure))?.outcome().await {
+            Ok(outcome) => Ok(self.readable(outcome)),
+            Err(error) => {
+                let is_of_step =
+                    error.refusal().is_some() && !error.is_outage() && !error.is_failed_check();
+                Err((
+                    error.edit().or(only.filter(|_| is_of_step)),
+                    error.without_edit().into(),
+                ))
+            }
+        }
+    }
+
+    async fn check_rights(&self, edit: &Edit) -> Result<(), Failure> {
+        if let Edit::Document { path, action } = edit
+            && let Action::Move { list, .. } = &**action
+        {
+            for list in path.parent().iter().chain(list) {
+                check_place(self.principal, Right::Write, self.target, list)?;
+            }
+        }
+        check_edit(self.principal, self.target, &self.store, edit).await
     }
 
     /// Returns the precondition in the headers, and the revision since which the bag node must be unchanged.
@@ -222,14 +258,13 @@ impl Writer<'_> {
         }
     }
 
-    /// Sends a write with the request's options. The TTL applies to the bag node at `subject`. If `receipt` is `None`, no
-    /// idempotency key is sent.
-    async fn send_with_options(
+    /// Adds the request's options to a write. The TTL applies to the bag node at `subject`.
+    fn with_options(
         &self,
         mut write: WriteBuilder,
         subject: &Path<'static>,
-        receipt: Option<Receipt>,
-    ) -> Result<WriteOutcome, Failure> {
+        receipt: Receipt,
+    ) -> Result<WriteBuilder, Failure> {
         if let Some(ttl) = ttl_of(self.parameters)? {
             write = write.with_ttl(subject, ttl);
         }
@@ -243,26 +278,24 @@ impl Writer<'_> {
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);
         }
-        if let Some(receipt) = receipt
-            && let Some(once) = keys::once(self.request, &self.body)?
-        {
+        if let Some(once) = keys::once(self.request, &self.body)? {
             write = write
                 .series(keys::series(self.request))
                 .once(Some(Once { receipt, ..once }));
         }
-        let mut outcome = write.outcome().await?;
-        // A note can be about a sibling or an ancestor of the written path.
+        Ok(write)
+    }
+
+    /// Drops the notes on bag nodes that the caller may not read, such as a sibling of the written path.
+    fn readable(&self, mut outcome: WriteOutcome) -> WriteOutcome {
         outcome.notes.retain(|note| {
             check_place(self.principal, Right::Read, self.target, &note.path).is_ok()
         });
-        Ok(outcome)
+        outcome
     }
 }
 
-fn set(
-    path: Path<'static>,
-    (content, attributes): (Option<Content>, Option<dhlrs_bag::Attributes>),
-) -> Edit {
+fn set(path: Path<'static>, (content, attributes): (Option<Content>, Option<Attributes>)) -> Edit {
     Edit::Set {
         path,
         content,

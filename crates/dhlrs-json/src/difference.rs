@@ -5,9 +5,9 @@ mod planned;
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{
-    Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Row, Value,
-    longest_rising, marks,
+    BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Row, longest_rising, marks,
 };
+use dhlrs_document::changed_attributes;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 
@@ -266,19 +266,8 @@ fn position_bytes(position: Option<&Position>) -> usize {
     }
 }
 
-/// Returns the attributes to write. A null value removes the attribute.
-fn changed_attributes(old: &Attributes, new: &Attributes) -> Attributes {
-    let gone = old.iter().filter(|(name, _)| new.get(name).is_none());
-    let differing = new
-        .iter()
-        .filter(|(name, value)| old.get(name) != Some(value));
-    (gone.map(|(name, _)| (name.clone(), Value::Null)))
-        .chain(differing.map(|(name, value)| (name.clone(), value.clone())))
-        .collect()
-}
-
 /// Returns an upper bound on the encoded size of an edit at this path, excluding its content.
-pub(crate) fn edit_bytes(path: &Path<'_>) -> usize {
+fn edit_bytes(path: &Path<'_>) -> usize {
     path.as_str().len() + EDIT_OVERHEAD_BYTES
 }
 

@@ -35,6 +35,7 @@ mod test_documents;
 mod transaction;
 
 pub use conflicts::FoundConflict;
+pub use dhlrs_document::check_edit;
 pub use error::error_json;
 pub use listing::Listing;
 pub use names::Names;
@@ -45,13 +46,13 @@ pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
 pub use status::{status_value, store_value};
 pub use test_documents::{TestDocuments, TestRecords};
 pub use transaction::{
-    TransactionError, amount_from_json, amount_of_float, check_edit, sum_from_json,
+    TransactionError, amount_from_json, amount_of_float, parse_save, sum_from_json,
 };
 
 pub use change_log::{history_bound, logged_change_json};
 pub use dots::dots_note;
 pub use duration::duration;
-pub use outcome::{note_value, notes_member, outcome_json};
+pub use outcome::{note_value, notes_member, outcome_json, placed_members, sum_member};
 pub use replicas::{attributed_event_json, moment, moment_or_age};
 pub use roster::roster_value;
 pub use status::{backlog_value, last_message_age};

@@ -52,3 +52,19 @@ pub fn outcome_json(outcome: &WriteOutcome, more: &str) -> String {
         r#"{{"revision":{number},"incarnation":"{incarnation}"{more}{changed}{replaced}{notes}}}"#
     )
 }
+
+/// Returns the members `label` and `path` of the answer to an insertion or a move, each preceded by a comma.
+#[must_use]
+pub fn placed_members(list: &dhlrs_path::Path<'_>, label: &str) -> String {
+    let path = list.child(label).unwrap_or_default();
+    let [label, path] = [label, path.as_str()].map(dhlrs_bag::formats::text_to_json);
+    format!(r#","label":{label},"path":{path}"#)
+}
+
+/// Returns the member `value` of the answer to an add, preceded by a comma. Only a write with an idempotency key has it.
+#[must_use]
+pub fn sum_member(outcome: &WriteOutcome) -> String {
+    let sum = outcome.receipt.as_deref().filter(|sum| !sum.is_empty());
+    sum.map(|sum| format!(r#","value":{sum}"#))
+        .unwrap_or_default()
+}

@@ -1,25 +1,17 @@
-//! Reads and writes documents in a [`TestReplica`], using the same driver as real stores.
+//! Reads and writes documents in a [`TestReplica`], using the same planner as real stores.
 
 use std::error::Error;
-use std::future::ready;
-use std::pin::pin;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
 
-use dhlrs_bag::{Bag, BagNode, Value, marks};
-use dhlrs_path::{ParsePathError, Path};
+use dhlrs_bag::document::{Action, Document, Placement};
+use dhlrs_bag::{Edit, Position, Value, marks};
+use dhlrs_document::{Basis, StoredCopy, position_at};
+use dhlrs_path::Path;
 use dhlrs_reducer::TestReplica;
-use dhlrs_wire::{Extra, Incarnation, Refusal, RefusalKind, Revision, WriteOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use uuid::Uuid;
 
 use crate::FoundConflict;
-use crate::document::{
-    Action, Basis, Document, DocumentDriver, Old, OldContent, Pending, PlanError, PlannedWrite,
-    WriteOptions, WriteStep, WriteTarget, position_at,
-};
+use crate::document::{NewItem, Settlement};
 
 type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -93,7 +85,15 @@ pub trait TestRecords: sealed::Sealed {
 
 impl TestRecords for TestReplica {
     fn restore_record(&mut self, path: &str) -> Outcome<()> {
-        write(self, path, Action::Restore).map(drop)
+        let path = path.parse()?;
+        let settlement = Settlement::restore(&path, &self.conflicts());
+        if let Err(error) = self.bag().order_all(&settlement.edits) {
+            return Err(settlement
+                .explain(Some(error.index))
+                .map_or(error.into(), Into::into));
+        }
+        self.write_steps(&settlement.edits, true)?;
+        Ok(self.settle(&path, false)?)
     }
 }
 
@@ -116,7 +116,9 @@ impl TestDocuments for TestReplica {
     }
 
     fn set_from<T: Serialize + ?Sized>(&mut self, path: &str, value: &T) -> Outcome<()> {
-        write(self, path, Action::set(Document::from_type(value)?)).map(drop)
+        Ok(self
+            .write_steps(&[Edit::set_from(path.parse()?, value)?.into()], false)
+            .map(drop)?)
     }
 
     fn update<T: Serialize + DeserializeOwned, R: Into<Option<T>>>(
@@ -126,19 +128,19 @@ impl TestDocuments for TestReplica {
     ) -> Outcome<()> {
         let old = self.get_into(path)?;
         let parsed: Path<'_> = path.parse()?;
-        let basis = match (node_at(self.bag(), &parsed), &old, parsed.query()) {
-            (Some(node), Some(old), None) => Some(Arc::new(Basis::new(Old::of(node)?, old)?)),
+        let placed = marks::by_numbers(self.bag(), &parsed).unwrap_or(parsed);
+        let basis = match (self.bag().node(&placed), &old, placed.query()) {
+            (Some(node), Some(old), None) => Some(Basis::new(StoredCopy::of(node)?, old)?),
             _ => None,
         };
         let Some(new) = change(old).into() else {
             return Ok(());
         };
-        write(
-            self,
-            path,
-            Action::Update(Document::from_type(&new)?, basis),
-        )
-        .map(drop)
+        let Some(basis) = basis else {
+            return self.set_from(path, &new);
+        };
+        let edits = basis.difference(&Document::from_type(&new)?, self.label_seed())?;
+        Ok(self.write_steps(&edits, true).map(drop)?)
     }
 
     fn append_from<T: Serialize + ?Sized>(
@@ -146,7 +148,7 @@ impl TestDocuments for TestReplica {
         bag: &str,
         value: &T,
     ) -> Outcome<Path<'static>> {
-        write(self, bag, Action::insert(Document::from_type(value)?, None))
+        insert(self, bag, Document::from_type(value)?, None)
     }
 
     fn insert_from<T: Serialize + ?Sized>(
@@ -155,16 +157,20 @@ impl TestDocuments for TestReplica {
         at: i64,
         value: &T,
     ) -> Outcome<Path<'static>> {
-        let item = Document::from_type(value)?;
-        write(self, list, Action::insert(item, Some(position_at(at))))
+        insert(
+            self,
+            list,
+            Document::from_type(value)?,
+            Some(position_at(at)),
+        )
     }
 
     fn move_item(&mut self, item: &str, list: &str, at: i64) -> Outcome<Path<'static>> {
-        write(
-            self,
-            item,
-            Action::Move(Some(list.parse()?), position_at(at)),
-        )
+        let action = Action::Move {
+            list: Some(list.parse()?),
+            position: position_at(at),
+        };
+        Ok(self.write_steps(&[Edit::document(item.parse()?, action).into()], false)?)
     }
 
     fn conflicts(&self) -> Vec<FoundConflict> {
@@ -173,118 +179,21 @@ impl TestDocuments for TestReplica {
     }
 }
 
-/// Returns the path of the inserted or moved item, or the root path for other actions.
-fn write(replica: &mut TestReplica, path: &str, action: Action) -> Outcome<Path<'static>> {
-    let store = ReplicaStore {
-        replica: Mutex::new(replica),
-        labels: AtomicU32::new(0),
-        is_update: matches!(action, Action::Update(..)),
-    };
-    let driver = DocumentDriver {
-        store: &store,
-        target: &store,
-        options: WriteOptions {
+fn insert(
+    replica: &mut TestReplica,
+    bag: &str,
+    item: Document,
+    position: Option<Position>,
+) -> Outcome<Path<'static>> {
+    let action = Action::Insert {
+        item: NewItem::Document(item),
+        label: None,
+        placement: Placement {
+            position,
             is_typed: true,
-            ..WriteOptions::default()
+            ..Placement::default()
         },
+        shape: None,
     };
-    let writing = pin!(driver.write(WriteStep::new(path.parse()?, action)));
-    match writing.poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(Ok(outcome)) => Ok(outcome.item.unwrap_or_default()),
-        Poll::Ready(Err(Refused(message))) => Err(message.into()),
-        Poll::Pending => Err("a write in memory has waited".into()),
-    }
-}
-
-fn node_at<'a>(bag: &'a Bag, path: &Path<'_>) -> Option<BagNode<'a>> {
-    bag.node(path)
-        .or_else(|| bag.node(&marks::by_numbers(bag, path)?))
-}
-
-/// A replica during one write. There are no concurrent writers, so reads return no revisions, and edits need no
-/// preconditions.
-struct ReplicaStore<'a> {
-    replica: Mutex<&'a mut TestReplica>,
-    /// The number of labels that this write has generated.
-    labels: AtomicU32,
-    is_update: bool,
-}
-
-impl<'a> ReplicaStore<'a> {
-    fn replica(&self) -> MutexGuard<'_, &'a mut TestReplica> {
-        self.replica.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl OldContent<Refused> for ReplicaStore<'_> {
-    fn read<'a>(&'a self, path: &'a Path<'_>, _levels: u16) -> Pending<'a, Option<Old>, Refused> {
-        let old = node_at(self.replica().bag(), path).map(Old::of);
-        Box::pin(ready(old.transpose().map_err(Refused::from)))
-    }
-
-    fn conflicts<'a>(
-        &'a self,
-        _path: &'a Path<'static>,
-    ) -> Pending<'a, Vec<FoundConflict>, Refused> {
-        Box::pin(ready(Ok(self.replica().conflicts())))
-    }
-
-    fn is_replica(&self) -> Pending<'_, bool, Refused> {
-        Box::pin(ready(Ok(true)))
-    }
-
-    fn new_label(&self) -> Uuid {
-        let replica = self.replica();
-        let count = self.labels.fetch_add(1, Ordering::Relaxed);
-        Uuid::from_u64_pair(
-            replica.reducer().greatest_stamp().to_bits(),
-            u64::from(replica.number()) << 56 | u64::from(count),
-        )
-    }
-}
-
-impl WriteTarget<Refused> for ReplicaStore<'_> {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Refused> {
-        let mut replica = self.replica();
-        let written = replica
-            .write_edits(&write.edits, self.is_update)
-            .and_then(|()| {
-                write.extras.iter().try_for_each(|extra| match extra {
-                    Extra::Settle { path, is_all } => replica.settle(path, *is_all),
-                    _ => Ok(()),
-                })
-            })
-            .map(|()| {
-                WriteOutcome::at(Revision {
-                    incarnation: Incarnation(0),
-                    number: replica.bag().revision(),
-                })
-            });
-        Box::pin(ready(written.map_err(|error| Refused(error.to_string()))))
-    }
-}
-
-/// The message of a refusal. It needs no kind, because a retry cannot help.
-struct Refused(String);
-
-impl PlanError for Refused {
-    fn is_refusal(&self, _kind: RefusalKind) -> bool {
-        false
-    }
-
-    fn message_mut(&mut self) -> &mut String {
-        &mut self.0
-    }
-}
-
-impl From<Refusal> for Refused {
-    fn from(refusal: Refusal) -> Self {
-        Self(refusal.to_string())
-    }
-}
-
-impl From<ParsePathError> for Refused {
-    fn from(error: ParsePathError) -> Self {
-        Self(error.to_string())
-    }
+    Ok(replica.write_steps(&[Edit::document(bag.parse()?, action).into()], false)?)
 }

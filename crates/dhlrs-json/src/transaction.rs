@@ -3,13 +3,16 @@
 use std::error::Error;
 use std::fmt;
 
-use dhlrs_bag::formats::content_from_json;
+use dhlrs_bag::formats::{FormatError, FormatErrorKind, content_from_json};
 use dhlrs_bag::{Content, Edit, GuardedEdit, Label, Position, Precondition, Value};
+use dhlrs_document::{check_edit, position_at};
 use dhlrs_path::Path;
+use dhlrs_wire::{Extra, Note, RevisionFrom};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use crate::document::{Action, Document, WriteStep};
+use crate::document::{Action, Document};
+use crate::dots_note;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object with `op` and `path`")]
@@ -41,46 +44,96 @@ fn also_null<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a RawValue>, D
     Deserialize::deserialize(from).map(Some)
 }
 
-/// Parses the steps of a transaction.
-///
-/// # Errors
-///
-/// No step writes anything, or [`parse_step`] fails. A parse error includes the step's number.
-pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionError> {
-    let mut parsed = Vec::new();
-    for (number, json) in (1..).zip(steps) {
-        let step = parse_step(&Path::ROOT, json.get(), &parsed);
-        parsed.push(step.map_err(|why| TransactionError(format!("step {number}: {why}")))?);
+/// The steps of a write. Each is one edit, so the index in a refusal is the index of the step.
+#[derive(Debug, Default)]
+pub struct Steps {
+    pub edits: Vec<GuardedEdit>,
+    /// The preconditions on revisions.
+    pub guards: Vec<Extra>,
+}
+
+impl Steps {
+    /// Parses the steps of a transaction. An error includes the step's number.
+    pub fn parse(steps: &[&RawValue]) -> Result<Self, TransactionError> {
+        let mut parsed = Self::default();
+        for (number, json) in (1..).zip(steps) {
+            let pushed = parsed.push_json(&Path::ROOT, json.get());
+            pushed.map_err(|why| TransactionError(format!("step {number}: {why}")))?;
+        }
+        if parsed.edits.is_empty() {
+            return Err(TransactionError::new(
+                "the transaction must have a step that writes",
+            ));
+        }
+        Ok(parsed)
     }
-    match parsed
-        .iter()
-        .all(|step| matches!(step.action, Action::Check) && step.precondition.is_none())
-    {
-        true => Err(TransactionError::new(
-            "the transaction must have a step that writes",
-        )),
-        false => Ok(parsed),
+
+    /// Adds a step. With `unchanged_since`, nothing at or below its path may have changed after that revision.
+    pub fn push(
+        &mut self,
+        edit: Edit,
+        precondition: Option<Precondition>,
+        unchanged_since: Option<RevisionFrom>,
+    ) {
+        self.guards
+            .extend(unchanged_since.map(|revision| Extra::Unchanged {
+                path: edit.path().without_query().into_owned(),
+                revision,
+            }));
+        self.edits.push(GuardedEdit { edit, precondition });
+    }
+
+    /// Adds a step `{"op","path","value","if"}`, whose path is relative to `base`, and whose value is a document.
+    ///
+    /// `op` is `set`, `remove`, `add`, `check`, `insert` or `move`. `if` is `missing`, `present` or a revision. A step
+    /// that edits the target of an earlier `add` is refused.
+    pub fn push_json(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
+        let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
+        let path = path_below(base, "path", &step.path)?;
+        let (mut precondition, unchanged_since) = condition_of(step.condition, &path)?;
+        let edit = match action_of(&step, base)? {
+            Some(action) => Edit::document(path, action),
+            None if step.op == Op::Remove => Edit::Remove { path },
+            None => check_edit(&path, *precondition.get_or_insert(Precondition::Present)).edit,
+        };
+        if !matches!(step.op, Op::Add | Op::Check) {
+            check_adds(&edit, &self.edits)?;
+        }
+        self.push(edit, precondition, unchanged_since);
+        Ok(())
+    }
+
+    /// Returns the note on the first path that may have split an address at its dots.
+    #[must_use]
+    pub fn dots_note(&self) -> Option<Note> {
+        self.edits.iter().find_map(|step| match &step.edit {
+            Edit::Document { path, action } if action.may_create() => dots_note(path),
+            _ => None,
+        })
     }
 }
 
-/// Parses a step `{"op","path","value","if"}`, whose path is relative to `base`, and whose value is a document.
-///
-/// `op` is `set`, `remove`, `add`, `check`, `insert` or `move`. `if` is `missing`, `present` or a revision.
-///
-/// # Errors
-///
-/// The JSON is not a valid step, or the step edits the target of an earlier `add` step.
-pub fn parse_step(
-    base: &Path<'_>,
-    json: &str,
-    earlier: &[WriteStep],
-) -> Result<WriteStep, TransactionError> {
-    let step = parse_alone(base, json)?;
-    let adds = earlier
-        .iter()
-        .filter(|step| matches!(step.action, Action::Add(_)));
-    check_adds(&step, adds.map(|add| &add.path))?;
-    Ok(step)
+/// Parses the body `{"base":…,"value":…}` of a save.
+pub fn parse_save(json: &str) -> Result<Action, FormatError> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Body<'a> {
+        #[serde(borrow)]
+        base: &'a RawValue,
+        #[serde(borrow)]
+        value: &'a RawValue,
+    }
+
+    let body: Body<'_> = serde_json::from_str(json).map_err(|why| {
+        FormatError::new(
+            FormatErrorKind::BadShape,
+            format!("the body must be an object with `base` and `value`: {why}"),
+        )
+    })?;
+    Ok(Action::Save {
+        base: Document::parse(body.base.get())?,
+        value: Document::parse(body.value.get())?,
+    })
 }
 
 /// Returns the position of an inserted or moved item: its index, or the label of a neighbour.
@@ -106,28 +159,25 @@ pub fn position_of(
     })
 }
 
-/// Returns the position that gives the item this index. -1 is the end.
-#[must_use]
-pub const fn position_at(index: i64) -> Position {
-    match index {
-        -1 => Position::Last,
-        ..-1 => Position::At(index + 1),
-        _ => Position::At(index),
-    }
+fn path_below(base: &Path<'_>, name: &str, text: &str) -> Result<Path<'static>, TransactionError> {
+    let path = Path::parse(text).and_then(|path| base.join(&path));
+    path.map_err(|error| TransactionError(format!("`{name}`: {error}")))
 }
 
-fn parse_alone(base: &Path<'_>, json: &str) -> Result<WriteStep, TransactionError> {
-    let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
-    let path_of = |name: &str, text: &str| {
-        let path = Path::parse(text).and_then(|path| base.join(&path));
-        path.map_err(|error| TransactionError(format!("`{name}`: {error}")))
-    };
-    let path = path_of("path", &step.path)?;
-    let to = step.to.as_deref().map(|to| path_of("to", to)).transpose()?;
+/// `None`: the step is a removal or a check.
+fn action_of(step: &Step<'_>, base: &Path<'_>) -> Result<Option<Action>, TransactionError> {
+    let to = step
+        .to
+        .as_deref()
+        .map(|to| path_below(base, "to", to))
+        .transpose()?;
     let position = position_of(step.at, step.before.as_deref(), step.after.as_deref())?;
     let wrong = |why| Err(TransactionError::new(why));
     let action = match (step.op, step.value.map(RawValue::get)) {
-        (Op::Move, None) => Action::Move(to, position.unwrap_or(Position::Last)),
+        (Op::Move, None) => Action::Move {
+            list: to,
+            position: position.unwrap_or(Position::Last),
+        },
         (Op::Move, Some(_)) => return wrong("`move` must not have a `value`"),
         _ if to.is_some() => return wrong("only `move` takes `to`"),
         (Op::Insert, Some(json)) => {
@@ -139,90 +189,60 @@ fn parse_alone(base: &Path<'_>, json: &str) -> Result<WriteStep, TransactionErro
         }
         (Op::Set, Some(json)) => Action::set(document(json)?),
         (Op::Add, Some(json)) => Action::Add(amount_from_json(json)?),
-        (Op::Remove, None) => Action::Remove,
         (Op::Check, None) if step.condition.is_none() => return wrong("`check` needs an `if`"),
-        (Op::Check, None) => Action::Check,
+        (Op::Remove | Op::Check, None) => return Ok(None),
         (Op::Set | Op::Add, None) => return wrong("`set` and `add` need a `value`"),
         (Op::Remove | Op::Check, Some(_)) => {
             return wrong("`remove` and `check` must not have a `value`");
         }
     };
-    let mut parsed = WriteStep::new(path, action);
+    Ok(Some(action))
+}
+
+/// Parses the `if` of a step: a precondition, or the revision since which the bag node must be unchanged.
+fn condition_of(
+    condition: Option<&RawValue>,
+    path: &Path<'_>,
+) -> Result<(Option<Precondition>, Option<RevisionFrom>), TransactionError> {
+    let wrong = |why| Err(TransactionError::new(why));
     // A null from a missing field must not make the step unconditional.
     let text =
         |raw: &RawValue| serde_json::from_str(raw.get()).unwrap_or_else(|_| raw.get().to_owned());
-    match step.condition.map(text).as_deref() {
-        None => {}
-        Some("missing" | "present") if parsed.path.query().is_some() => {
-            return wrong("`missing` and `present` apply only to bag nodes, not to attributes");
+    match condition.map(text).as_deref() {
+        None => Ok((None, None)),
+        Some("missing" | "present") if path.query().is_some() => {
+            wrong("`missing` and `present` apply only to bag nodes, not to attributes")
         }
-        Some("missing") => parsed.precondition = Some(Precondition::Missing),
-        Some("present") => parsed.precondition = Some(Precondition::Present),
+        Some("missing") => Ok((Some(Precondition::Missing), None)),
+        Some("present") => Ok((Some(Precondition::Present), None)),
         // An `ETag` may have a hash after its revision.
         Some(tag) => match tag.split(';').next().unwrap_or_default().parse() {
-            Ok(revision) => parsed.unchanged_since = Some(revision),
-            Err(_) => return wrong("`if` must be `missing`, `present` or INCARNATION/REVISION"),
+            Ok(revision) => Ok((None, Some(revision))),
+            Err(_) => wrong("`if` must be `missing`, `present` or INCARNATION/REVISION"),
         },
     }
-    Ok(parsed)
 }
 
-/// Refuses a step that changes the target of an earlier `add` step. If the target's path contains an index `#N`, also
-/// refuses a step that changes which item has that index.
-fn check_adds<'a>(
-    step: &WriteStep,
-    mut added: impl Iterator<Item = &'a Path<'static>>,
-) -> Result<(), TransactionError> {
-    let path = &step.path;
-    let overlaps = |added: &Path<'_>| added.starts_with(path) || path.starts_with(added);
-    let counts_in = |added: &Path<'_>, list: &Path<'_>| {
-        added.starts_with(list)
-            && matches!(
-                added.steps().nth(list.depth()),
-                Some(dhlrs_path::Step::Index(_))
-            )
+/// Refuses a step that changes the target of an earlier `add` step.
+fn check_adds(step: &Edit, earlier: &[GuardedEdit]) -> Result<(), TransactionError> {
+    let (path, action) = match step {
+        Edit::Document { path, action } => (path, Some(&**action)),
+        _ => (step.path(), None),
     };
-    let is_in_the_way = added.any(|added| match &step.action {
-        Action::Add(_) | Action::Check => false,
-        Action::Insert(..) => counts_in(added, path),
-        Action::Move(to, _) => {
-            overlaps(added)
-                || path
-                    .parent()
-                    .iter()
-                    .chain(to)
-                    .any(|list| counts_in(added, list))
-        }
-        _ => overlaps(added),
+    let is_in_the_way = earlier.iter().any(|earlier| {
+        matches!(&earlier.edit, Edit::Document { path: added, action } if matches!(**action, Action::Add(_))
+            && (added.starts_with(path) || path.starts_with(added)))
     });
-    match is_in_the_way {
-        true => Err(TransactionError::new(
+    if is_in_the_way && !matches!(action, Some(Action::Insert { .. })) {
+        return Err(TransactionError::new(
             "`add` steps are applied last, so this step must come before the `add` that it affects",
-        )),
-        false => Ok(()),
+        ));
     }
+    Ok(())
 }
 
 fn document(json: &str) -> Result<Document, TransactionError> {
     Document::parse(json).map_err(TransactionError::new)
-}
-
-/// Returns an edit that changes nothing, and is refused unless the condition holds for the bag node.
-#[must_use]
-pub fn check_edit(path: &Path<'_>, condition: Precondition) -> GuardedEdit {
-    let path = path.without_query().into_owned();
-    let edit = match condition {
-        Precondition::Missing => Edit::Remove { path },
-        Precondition::Present | Precondition::Revision(_) => Edit::Set {
-            path,
-            content: None,
-            attributes: None,
-            position: None,
-            overwrite: false,
-        },
-    };
-    let precondition = Some(condition);
-    GuardedEdit { edit, precondition }
 }
 
 /// Parses the amount of an `add` step. A number with a fraction is a decimal, so that sums are exact.

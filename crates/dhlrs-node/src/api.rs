@@ -9,7 +9,6 @@ pub(crate) mod attachments;
 pub(crate) mod backlogs;
 pub(crate) mod change_log;
 pub(crate) mod conversions;
-pub(crate) mod documents;
 pub(crate) mod expiry;
 pub(crate) mod lock;
 pub(crate) mod mirror;

@@ -175,26 +175,33 @@ impl Error {
     pub fn outcome_unknown(&self) -> bool {
         self.outcome_unknown
     }
+
+    /// Returns the error without the index of the refused edit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_edit(self) -> Self {
+        match self.details.as_deref() {
+            Some(refusal) if refusal.edit().is_some() => refusal.without_edit().into(),
+            _ => self,
+        }
+    }
+
+    /// Returns the index of the refused edit in its write.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn edit(&self) -> Option<usize> {
+        self.details.as_deref()?.edit()
+    }
 }
 
-impl dhlrs_json::document::PlanError for Error {
-    fn is_refusal(&self, kind: RefusalKind) -> bool {
-        self.refusal() == Some(kind) && !self.outcome_unknown
-    }
-
-    fn message_mut(&mut self) -> &mut String {
-        &mut self.message
-    }
-
-    fn take_edit(&mut self) -> Option<usize> {
-        let refusal = self.details.as_deref()?;
-        let edit = refusal.edit()?;
-        *self = refusal.without_edit().into();
-        Some(edit)
-    }
-
-    fn wrong_type(message: String) -> Self {
-        Self::new(ErrorKind::WrongType, message)
+impl From<dhlrs_document::PlanError> for Error {
+    fn from(error: dhlrs_document::PlanError) -> Self {
+        match error.kind {
+            dhlrs_document::PlanErrorKind::WrongType => {
+                Self::new(ErrorKind::WrongType, error.message)
+            }
+            _ => Refusal::from(error).into(),
+        }
     }
 }
 

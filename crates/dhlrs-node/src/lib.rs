@@ -70,7 +70,6 @@ pub use api::backlogs::BacklogsBuilder;
 pub use api::change_log::{ChangeLog, ChangeLogBuilder, ChangeLogPages};
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]
-pub use api::documents::Documents;
 pub use api::expiry::TimeToLiveBuilder;
 pub use api::lock::{LockBuilder, StoreLock};
 pub use api::mirror::AcceptSourceBuilder;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Value, marks};
+use dhlrs_document::{Context, LabelSeed, plan};
 use dhlrs_feed::{Dep, Epoch, Event, EventDot, EventId, FeedId, Payload, TreeOp};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
@@ -119,21 +120,45 @@ impl TestReplica {
 
     /// Applies several edits atomically. Each edit sees the result of the earlier edits.
     pub fn transaction(&mut self, edits: &[GuardedEdit]) -> Edited {
-        self.write_edits(edits, false)
+        self.write_steps(edits, false).map(drop)
     }
 
-    /// `is_update` means that the writer read the lists before changing them.
+    /// Plans the steps as a store does. Returns the path of the inserted or moved item, or the root path.
     #[doc(hidden)]
-    pub fn write_edits(&mut self, edits: &[GuardedEdit], is_update: bool) -> Edited {
+    pub fn write_steps(
+        &mut self,
+        steps: &[GuardedEdit],
+        is_literal: bool,
+    ) -> Result<Path<'static>, Box<dyn std::error::Error + Send + Sync>> {
+        let context = Context {
+            is_replica: true,
+            is_literal,
+            seed: self.label_seed(),
+            ..Context::default()
+        };
+        let plan = plan(self.bag(), steps, &context)?;
         self.attempt(|attempt| {
-            for edit in edits {
-                let placed = marks::edit_by_numbers(attempt.bag(), edit);
-                let mut ops = attempt.bag().order(placed.as_ref().unwrap_or(edit))?;
-                marks::keep_numbers(attempt.bag(), &mut ops, |_| is_update);
+            for (_, edit) in &plan.edits {
+                let ops = attempt.bag().order(edit)?;
                 attempt.take(&ops)?;
             }
             Ok(())
-        })
+        })?;
+        Ok(plan.item.unwrap_or_default())
+    }
+
+    /// The labels of a replica follow those that it has seen, and otherwise sort by the replica's number.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn label_seed(&self) -> LabelSeed<'static> {
+        let stamp = self.reducer.greatest_stamp();
+        let mut write = [self.number(); 16];
+        write[..8].copy_from_slice(&stamp.to_bits().to_be_bytes());
+        LabelSeed {
+            wall_ms: (stamp.wall_ms() + u64::from(stamp.counter())) << 8 | u64::from(self.number()),
+            process: "",
+            write,
+        }
     }
 
     #[doc(hidden)]

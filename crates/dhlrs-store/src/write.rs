@@ -9,5 +9,6 @@ pub(crate) mod idempotency;
 pub(crate) mod intent;
 mod notes;
 pub(crate) mod order;
+pub(crate) mod planning;
 pub(crate) mod sessions;
 pub(crate) mod size_limit;

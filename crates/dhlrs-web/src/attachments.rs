@@ -29,7 +29,7 @@ const IDLE_POLLS_MAX: u64 = 21;
 /// Attaches a file. The content is stored first, so that no bag node refers to a missing blob.
 pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruction> {
     let Writer { store, call } = writer;
-    let (path, disk) = (call.bag_node(store).await?, BlobDisk(store));
+    let (path, disk) = (call.bag_node()?, BlobDisk(store));
     let (id, is_new) = keep(disk, content).await?;
     let written = write_attributes(writer, &path, id).await;
     let is_refused = written
@@ -48,7 +48,7 @@ pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruc
 
 /// Resolves a conflict in favour of one attachment. Its content may be at another node.
 pub(crate) async fn settle_file(writer: Writer<'_>) -> Result<Instruction> {
-    let path = writer.call.bag_node(writer.store).await?;
+    let path = writer.call.bag_node()?;
     let written = write_attributes(writer, &path, named_id(writer.call)?).await?;
     Ok(answer(&written, ""))
 }
@@ -135,7 +135,7 @@ async fn keep(disk: BlobDisk<'_>, content: &[u8]) -> Result<(BlobId, bool)> {
 
 /// Returns the content of an attachment, and its media type as JSON.
 pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
-    let path = call.bag_node(store).await?;
+    let path = call.bag_node()?;
     let attributes = store
         .get(&path)
         .await?

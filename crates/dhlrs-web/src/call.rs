@@ -1,6 +1,6 @@
 //! The calls of an application. Their options and results match `/v2/` of the HTTP API.
 
-use dhlrs_json::document::{Action, by_places};
+use dhlrs_json::document::Settlement;
 use dhlrs_path::Path;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{DraftsRequest, RefusalKind, Reply, Request};
@@ -66,13 +66,8 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Returns the call's path, with each `#N` step resolved in the order of the JSON list.
-    pub(crate) async fn path(&self, store: &Handle) -> Result<Path<'static>> {
-        by_places(store, &self.path.parse()?).await
-    }
-
-    pub(crate) async fn bag_node(&self, store: &Handle) -> Result<Path<'static>> {
-        Some(self.path(store).await?)
+    pub(crate) fn bag_node(&self) -> Result<Path<'static>> {
+        Some(self.path.parse::<Path<'static>>()?)
             .filter(|path| path.query().is_none())
             .ok_or_else(|| Failure::usage("this call requires a bag node, not an attribute"))
     }
@@ -123,8 +118,8 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "move" => writer.shift().await,
         "add" => writer.add().await,
         "remove" => writer.remove().await,
-        "restore" => writer.write(call.path.parse()?, Action::Restore).await,
-        "dismiss" => writer.write(call.path.parse()?, Action::Dismiss).await,
+        "restore" => writer.settle(Settlement::restore).await,
+        "dismiss" => writer.settle(Settlement::dismiss).await,
         "transaction" => writer.transaction().await,
         "applyDrafts" => writer.decide(DraftsRequest::Apply { newer: false }).await,
         "dropDrafts" => writer.decide(DraftsRequest::Drop).await,

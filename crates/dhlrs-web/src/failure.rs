@@ -55,24 +55,21 @@ impl Failure {
         self.kind == kind.name()
     }
 
+    /// Returns the index of the refused edit, and removes it from the message.
+    pub(crate) fn take_edit(&mut self) -> Option<usize> {
+        let (edit, reason) = *self.edit.take()?;
+        self.message = reason;
+        Some(edit)
+    }
+
     pub(crate) fn to_json(&self) -> String {
         dhlrs_json::error_json(self.kind, &self.message, None)
     }
 }
 
-impl dhlrs_json::document::PlanError for Failure {
-    fn is_refusal(&self, kind: RefusalKind) -> bool {
-        self.is(kind)
-    }
-
-    fn message_mut(&mut self) -> &mut String {
-        &mut self.message
-    }
-
-    fn take_edit(&mut self) -> Option<usize> {
-        let (edit, reason) = *self.edit.take()?;
-        self.message = reason;
-        Some(edit)
+impl Display for Failure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.message)
     }
 }
 

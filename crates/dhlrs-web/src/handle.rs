@@ -8,14 +8,12 @@ use dhlrs_bag::{Attributes, BranchBuilder, Content, Name};
 use dhlrs_engine::Input;
 use dhlrs_engine::{CallId, Write};
 use dhlrs_json::FoundConflict;
-use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
     Page, Read, ReadRow, ReadTree, Reply, Request, Selection, View, WriteOutcome, views,
 };
 use serde::de::DeserializeOwned;
-use uuid::Uuid;
 
 use crate::failure::{Failure, Result};
 use crate::instruction::Instruction;
@@ -264,6 +262,12 @@ impl Handle {
         Ok(page)
     }
 
+    /// Returns the conflicts at and below a path.
+    pub(crate) async fn conflicts(&self, path: &Path<'_>) -> Result<Vec<FoundConflict>> {
+        let rows = self.view(views::CONFLICTS, path, Attributes::new()).await?;
+        FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)
+    }
+
     /// Reads the children of a view, which is a named tree that every replica provides.
     pub(crate) async fn view(
         &self,
@@ -309,34 +313,4 @@ pub(crate) fn contents(rows: Vec<ReadRow>) -> Result<Vec<(ReadRow, Content)>> {
         contents.push((top, content));
     }
     Ok(contents)
-}
-
-impl OldContent<Failure> for Handle {
-    fn read<'a>(&'a self, path: &'a Path<'_>, levels: u16) -> Pending<'a, Option<Old>, Failure> {
-        Box::pin(async move {
-            let Page { rows, revision, .. } = self.read(read_of(path, levels)).await?;
-            let old = contents(rows)?
-                .pop()
-                .map(|(top, content)| Old::new(top, content, revision));
-            Ok(old.transpose()?)
-        })
-    }
-
-    fn is_replica(&self) -> Pending<'_, bool, Failure> {
-        Box::pin(async { Ok(true) })
-    }
-
-    fn conflicts<'a>(
-        &'a self,
-        path: &'a Path<'static>,
-    ) -> Pending<'a, Vec<FoundConflict>, Failure> {
-        Box::pin(async move {
-            let rows = self.view(views::CONFLICTS, path, Attributes::new()).await?;
-            FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)
-        })
-    }
-
-    fn new_label(&self) -> Uuid {
-        self.shared.with(Process::new_label)
-    }
 }

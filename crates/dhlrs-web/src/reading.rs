@@ -4,7 +4,7 @@ use dhlrs_bag::{Attributes, Bytes, Name, Value};
 use dhlrs_feed::{Epoch, EventDot, FeedId};
 use dhlrs_identity::PublicKey;
 use dhlrs_json::document::{
-    Document, OldContent, content_json, flat_items, item_members, last_label, record_json,
+    Document, content_json, flat_items, item_members, last_label, record_json,
 };
 use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more, summary_members};
 use dhlrs_json::{
@@ -45,7 +45,7 @@ impl Reader<'_> {
             })?),
             None => ReadTree::Present,
         };
-        let path = self.call.path(self.store).await?;
+        let path = self.call.path.parse::<Path<'static>>()?;
         let depth = if path.query().is_some() { 0 } else { u16::MAX };
         let page = self
             .store
@@ -68,7 +68,7 @@ impl Reader<'_> {
 
     /// Returns the rows of `?items`, one per line, so that a watch can compare them as strings.
     pub(crate) async fn items(self) -> Result<Instruction> {
-        let path = self.call.bag_node(self.store).await?;
+        let path = self.call.bag_node()?;
         let page = self
             .store
             .read(Read {
@@ -133,7 +133,7 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn children(self) -> Result<Instruction> {
-        let path = self.call.bag_node(self.store).await?;
+        let path = self.call.bag_node()?;
         let top = self.store.get(&path).await?.ok_or_else(|| missing(&path))?;
         let pattern = format!(
             "{}{}*",
@@ -164,7 +164,7 @@ impl Reader<'_> {
 
     pub(crate) async fn history(self) -> Result<Instruction> {
         let (path, limit) = (
-            self.call.path(self.store).await?,
+            self.call.path.parse::<Path<'static>>()?,
             self.call.limit.unwrap_or(DEFAULT_ROWS_MAX) as usize,
         );
         let stamp = self
@@ -210,7 +210,7 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn conflicts(self) -> Result<Instruction> {
-        let path = self.call.bag_node(self.store).await?;
+        let path = self.call.bag_node()?;
         let conflicts = self.store.conflicts(&path).await?;
         let names = self.names();
         let rows = conflicts.iter().map(|conflict| conflict.to_json(&names));

@@ -1,20 +1,26 @@
 //! The calls that write a store.
 
-use dhlrs_bag::{GuardedEdit, Position, Precondition};
+use dhlrs_bag::{Attributes, Edit, GuardedEdit, Label, Position, Precondition};
+use dhlrs_document::{LabelSeed, StoredCopy};
 use dhlrs_engine::Write;
 use dhlrs_json::document::{
-    Action, Document, DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteStep, WriteTarget,
-    check_items, parse_steps, position_of,
+    Action, Document, Part, Settlement, Steps, position_of, write_in_parts,
 };
-use dhlrs_json::{amount_from_json, check_edit};
+use dhlrs_json::{
+    FoundConflict, amount_from_json, check_edit, parse_save, placed_members, sum_member,
+};
 use dhlrs_path::Path;
-use dhlrs_wire::{Drafts, DraftsRequest, Extra, Once, RefusalKind, Reply, Request, WriteOutcome};
+use dhlrs_wire::{
+    Drafts, DraftsRequest, Extra, Note, Once, Receipt, Refusal, RefusalKind, Reply, Request,
+    WriteOutcome,
+};
 use serde_json::value::RawValue;
 
 use crate::call::Call;
 use crate::failure::{Failure, Result};
-use crate::handle::Handle;
+use crate::handle::{Handle, contents, read_of};
 use crate::instruction::Instruction;
+use crate::process::Process;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Writer<'a> {
@@ -27,74 +33,160 @@ impl Writer<'_> {
         if self.call.parts {
             self.refuse_condition("a write with `parts` is not atomic")?;
         }
-        if self.call.base {
-            return self
-                .write(
-                    self.call.path.parse()?,
-                    Action::parse_save(&self.call.body)?,
-                )
-                .await;
-        }
-        let document = Document::parse(&self.call.body)?;
-        let action = match self.call.update && !self.call.parts {
-            true => Action::Update(document, None),
-            false => Action::set(document),
+        let path = self.call.path.parse::<Path<'static>>()?;
+        let action = if self.call.base {
+            parse_save(&self.call.body)?
+        } else if self.call.update && !self.call.parts {
+            Action::Update(Document::parse(&self.call.body)?)
+        } else {
+            Action::set(Document::parse(&self.call.body)?)
         };
-        match self.write(self.call.path.parse()?, action).await {
-            Err(failure) if failure.is(RefusalKind::TooLarge) && !self.call.parts => {
-                Err(Failure::new(
-                    failure.kind,
-                    failure.message
-                        + "; the option `parts` writes a large document in several transactions",
-                ))
+        let edit = Edit::document(path, action);
+        let written = match self.write(edit.clone(), Receipt::Nothing).await {
+            Err(failure) if failure.is(RefusalKind::TooLarge) && self.call.parts => {
+                self.set_in_parts(&edit).await
             }
+            Err(failure) if failure.is(RefusalKind::TooLarge) => Err(Failure::new(
+                failure.kind,
+                failure.message
+                    + "; the option `parts` writes a large document in several transactions",
+            )),
             written => written,
-        }
+        };
+        Ok(answer(&written?, ""))
+    }
+
+    async fn set_in_parts(self, edit: &Edit) -> Result<WriteOutcome> {
+        let Edit::Document { path, action } = edit else {
+            return Err(Failure::unexpected());
+        };
+        let rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
+        let (path, content, attributes) = match contents(rows)?.pop() {
+            Some((top, content)) => (top.name.parse()?, Some(content), top.attributes),
+            None => (path.clone(), None, Attributes::new()),
+        };
+        let seed = self.store.shared.with(|process| LabelSeed {
+            write: process.new_label().into_bytes(),
+            wall_ms: process.now.wall_ms,
+            process: "",
+        });
+        let copy = StoredCopy::new(path.clone(), content, attributes);
+        let edits = copy
+            .and_then(|copy| copy.plan(action, seed))
+            .map_err(Refusal::from)?;
+        write_in_parts(&path, edits, Vec::new(), |part| self.send_part(part)).await
     }
 
     pub(crate) async fn patch(self) -> Result<Instruction> {
-        self.write(
-            self.call.bag_node(self.store).await?,
-            Action::Patch(Document::parse(&self.call.body)?),
-        )
-        .await
+        let patch = Action::Patch(Document::parse(&self.call.body)?);
+        let written = self.write(
+            Edit::document(self.call.bag_node()?, patch),
+            Receipt::Nothing,
+        );
+        Ok(answer(&written.await?, ""))
     }
 
     pub(crate) async fn append(self) -> Result<Instruction> {
-        let bag = self.call.bag_node(self.store).await?;
-        self.write(
-            bag,
-            Action::insert(Document::parse(&self.call.body)?, self.position()?)
-                .into_shape(self.call.list, self.call.keyed),
-        )
-        .await
+        let bag = self.call.bag_node()?;
+        let mut action = Action::insert(Document::parse(&self.call.body)?, self.position()?)
+            .into_shape(self.call.list, self.call.keyed);
+        // The keys of an object must ascend with the calls, also within one millisecond.
+        if let Action::Insert { label, .. } = &mut action {
+            *label = Label::new(&self.store.shared.with(Process::new_label).to_string()).ok();
+        }
+        self.place(&bag, Edit::document(bag.clone(), action)).await
     }
 
     pub(crate) async fn shift(self) -> Result<Instruction> {
-        let to = self.call.to.as_deref().map(str::parse).transpose()?;
-        self.write(
-            self.call.path.parse()?,
-            Action::Move(to, self.position()?.unwrap_or(Position::Last)),
+        let item = self.call.path.parse::<Path<'static>>()?;
+        let list: Option<Path<'static>> = self.call.to.as_deref().map(str::parse).transpose()?;
+        let destination = list
+            .clone()
+            .unwrap_or_else(|| item.parent().unwrap_or_default().into_owned());
+        let position = self.position()?.unwrap_or(Position::Last);
+        self.place(
+            &destination,
+            Edit::document(item, Action::Move { list, position }),
         )
         .await
     }
 
+    /// Writes a step that puts an item into `list`.
+    async fn place(self, list: &Path<'_>, edit: Edit) -> Result<Instruction> {
+        let written = self.write(edit, Receipt::Label).await?;
+        let label = written.receipt.as_deref().unwrap_or_default();
+        Ok(answer(&written, &placed_members(list, label)))
+    }
+
     pub(crate) async fn add(self) -> Result<Instruction> {
-        let path = self.call.bag_node(self.store).await?;
+        let path = self.call.bag_node()?;
         let amount = amount_from_json(&self.call.body).map_err(Failure::bad_input)?;
-        self.write(path, Action::Add(amount)).await
+        let written = self
+            .write(Edit::document(path, Action::Add(amount)), Receipt::Sum)
+            .await?;
+        Ok(answer(&written, &sum_member(&written)))
     }
 
     pub(crate) async fn remove(self) -> Result<Instruction> {
-        self.write(self.call.path.parse()?, Action::Remove).await
+        let path = self.call.path.parse()?;
+        Ok(answer(
+            &self.write(Edit::Remove { path }, Receipt::Nothing).await?,
+            "",
+        ))
     }
 
     pub(crate) async fn transaction(self) -> Result<Instruction> {
         self.refuse_condition("put an `if` on the individual steps instead")?;
         let steps: Vec<&RawValue> =
             serde_json::from_str(&self.call.body).map_err(Failure::bad_input)?;
-        let steps = parse_steps(&steps).map_err(Failure::bad_input)?;
-        Ok(answer(&self.driver().transaction(&steps).await?, ""))
+        let steps = Steps::parse(&steps).map_err(Failure::bad_input)?;
+        let only = (steps.edits.len() == 1 && steps.guards.is_empty()).then_some(0);
+        let written = self
+            .send(steps, Receipt::Nothing)
+            .await
+            .map_err(|mut failure| {
+                if let Some(step) = failure.take_edit().or(only) {
+                    failure
+                        .message
+                        .insert_str(0, &format!("step {}: ", step + 1));
+                }
+                failure
+            });
+        Ok(answer(&written?, ""))
+    }
+
+    /// Restores or dismisses a removed record.
+    pub(crate) async fn settle(
+        self,
+        settle: fn(&Path<'static>, &[FoundConflict]) -> Settlement,
+    ) -> Result<Instruction> {
+        self.refuse_condition("the conflict itself is the condition")?;
+        let path = self.call.bag_node()?;
+        self.refuse_drafted(&path)?;
+        let conflicts = match self.store.conflicts(&path).await {
+            Err(failure) if failure.is(RefusalKind::Missing) => Vec::new(),
+            conflicts => conflicts?,
+        };
+        let settlement = settle(&path, &conflicts);
+        let (edits, extras) = (settlement.edits.clone(), settlement.extras.clone());
+        let steps = Steps {
+            edits: edits.clone(),
+            guards: extras.clone(),
+        };
+        let written = match self.send(steps, Receipt::Nothing).await {
+            Err(failure) if failure.is(RefusalKind::TooLarge) => {
+                write_in_parts(&path, edits, extras, |part| self.send_part(part)).await
+            }
+            written => written,
+        };
+        let mut written = written.map_err(|mut failure| {
+            let edit = failure
+                .take_edit()
+                .filter(|_| failure.is(RefusalKind::PreconditionFailed));
+            settlement.explain(edit).map_or(failure, Failure::from)
+        })?;
+        Note::merge(&mut written.notes, settlement.note);
+        Ok(answer(&written, ""))
     }
 
     /// Applies or drops the drafts.
@@ -114,59 +206,92 @@ impl Writer<'_> {
         path: &Path<'static>,
         edits: Vec<GuardedEdit>,
     ) -> Result<WriteOutcome> {
-        if !self.is_drafted(path.parent().unwrap_or_default().as_str()) {
-            check_items(self.store, path).await?;
+        let (precondition, since) = self.condition()?;
+        let mut steps = Steps::default();
+        if let Some(condition) = precondition.or(since.map(|_| Precondition::Present)) {
+            steps.push(check_edit(path, condition).edit, Some(condition), since);
         }
-        let mut steps = vec![self.step(path.clone(), Action::Check)?];
-        steps.extend(
-            edits
-                .into_iter()
-                .map(|guarded| WriteStep::new(path.clone(), Action::Edit(guarded.edit))),
+        steps.edits.extend(edits);
+        self.send(steps, Receipt::Nothing)
+            .await
+            .map_err(|mut failure| {
+                failure.take_edit();
+                failure
+            })
+    }
+
+    /// Writes one step with the call's precondition.
+    async fn write(self, edit: Edit, receipt: Receipt) -> Result<WriteOutcome> {
+        if self.needs_present_content(&edit) {
+            self.refuse_drafted(edit.path())?;
+        }
+        let (precondition, since) = self.condition()?;
+        let mut steps = Steps::default();
+        steps.push(edit, precondition, since);
+        self.send(steps, receipt).await
+    }
+
+    /// Sends the steps with the call's idempotency key: a tab retries its call when another tab takes over the replica.
+    async fn send(self, steps: Steps, receipt: Receipt) -> Result<WriteOutcome> {
+        let mut key = [0; 16];
+        blake3::Hasher::new()
+            .update(self.call.key.as_bytes())
+            .finalize_xof()
+            .fill(&mut key);
+        let dots = steps.dots_note();
+        let mut extras = steps.guards;
+        extras.push(Extra::Once(Once {
+            key,
+            request: key,
+            receipt,
+        }));
+        let whole = Part {
+            edits: steps.edits,
+            extras,
+            is_atomic: true,
+            is_first: true,
+        };
+        let mut written = self.send_part(whole).await?;
+        Note::merge(&mut written.notes, dots);
+        Ok(written)
+    }
+
+    async fn send_part(self, mut part: Part) -> Result<WriteOutcome> {
+        part.extras
+            .extend((part.is_first && self.confirms()).then_some(Extra::Confirm));
+        let write = Write {
+            edits: part.edits,
+            atomic: part.is_atomic,
+            incarnation: None,
+            reason: self.call.reason.clone(),
+            emitted: Vec::new(),
+            extras: part.extras,
+        };
+        self.store.write(write).await
+    }
+
+    fn refuse_drafted(self, path: &Path<'_>) -> Result<()> {
+        if !self.is_drafted(path.as_str()) {
+            return Ok(());
+        }
+        let message = format!(
+            "`{path}` has drafts (withdrawn local writes), which this call cannot see: retry after the server has \
+             given this replica a new feed"
         );
-        let outcome = self.driver().run(&steps).await;
-        Ok(outcome.map_err(|(_, failure)| failure)?.written)
+        Err(Failure::refused(RefusalKind::Unavailable, message))
     }
 
-    pub(crate) async fn write(self, path: Path<'static>, action: Action) -> Result<Instruction> {
-        if self.needs_present_content(&action) && self.is_drafted(path.as_str()) {
-            let message = format!(
-                "`{path}` has drafts (withdrawn local writes), which this call cannot see: retry after the server \
-                 has given this replica a new feed"
-            );
-            return Err(Failure::refused(RefusalKind::Unavailable, message));
-        }
-        let outcome = self.driver().write(self.step(path, action)?).await?;
-        Ok(answer(&outcome.written, &outcome.json_members()))
-    }
-
-    fn driver(&self) -> DocumentDriver<'_, Failure> {
-        let Call { files, parts, .. } = *self.call;
-        let confirm = self.confirms();
-        DocumentDriver {
-            store: self.store,
-            target: self,
-            options: WriteOptions {
-                files,
-                parts,
-                confirm,
-                ..WriteOptions::default()
-            },
-        }
-    }
-
-    fn needs_present_content(self, action: &Action) -> bool {
-        let removes_fields =
-            || serde_json::from_str(&self.call.body).is_ok_and(|patch| has_null(&patch));
+    fn needs_present_content(self, edit: &Edit) -> bool {
+        let Edit::Document { action, .. } = edit else {
+            return true;
+        };
+        let removes_fields = |patch: &Document| patch.has(|part| *part == Document::NULL);
         self.call.condition.is_some()
             || matches!(
-                action,
-                Action::Remove
-                    | Action::Move(..)
-                    | Action::Update(..)
-                    | Action::Save(..)
-                    | Action::Restore
+                **action,
+                Action::Move { .. } | Action::Update(_) | Action::Save { .. }
             )
-            || matches!(action, Action::Patch(_)) && self.is_drafted("") && removes_fields()
+            || matches!(&**action, Action::Patch(patch) if self.is_drafted("") && removes_fields(patch))
     }
 
     /// Returns whether unchanged values are written too. Otherwise a draft would override a later write of the current
@@ -197,14 +322,6 @@ impl Writer<'_> {
         })
     }
 
-    fn is_only_drafted(self, path: &Path<'_>) -> bool {
-        self.is_drafted(path.as_str())
-            && self.store.shared.with(|process| {
-                let store = process.engine.store(self.store.name());
-                store.is_some_and(|store| store.published().node(path).is_none())
-            })
-    }
-
     fn position(self) -> Result<Option<Position>> {
         let Call {
             index,
@@ -224,71 +341,16 @@ impl Writer<'_> {
         }
     }
 
-    /// Builds a write step with the call's precondition.
-    fn step(self, path: Path<'static>, action: Action) -> Result<WriteStep> {
-        let mut step = WriteStep::new(path, action);
-        match self.call.condition.as_deref() {
-            None => {}
-            Some("missing") => step.precondition = Some(Precondition::Missing),
-            Some("present") => step.precondition = Some(Precondition::Present),
-            Some(revision) => {
-                let wrong = |_| Failure::usage("`if` must be `missing`, `present` or a revision");
-                step.unchanged_since = Some(revision.parse().map_err(wrong)?);
-            }
-        }
-        Ok(step)
+    /// Returns the call's precondition, and the revision since which its bag node must be unchanged.
+    fn condition(self) -> Result<(Option<Precondition>, Option<dhlrs_wire::RevisionFrom>)> {
+        let wrong = |_| Failure::usage("`if` must be `missing`, `present` or a revision");
+        Ok(match self.call.condition.as_deref() {
+            None => (None, None),
+            Some("missing") => (Some(Precondition::Missing), None),
+            Some("present") => (Some(Precondition::Present), None),
+            Some(revision) => (None, Some(revision.parse().map_err(wrong)?)),
+        })
     }
-}
-
-impl WriteTarget<Failure> for Writer<'_> {
-    fn send(&self, mut planned: PlannedWrite) -> Pending<'_, WriteOutcome, Failure> {
-        let mut key = [0; 16];
-        blake3::Hasher::new()
-            .update(self.call.key.as_bytes())
-            .finalize_xof()
-            .fill(&mut key);
-        // An item that a draft adds to a list exists for the writes that follow the draft.
-        for guarded in &mut planned.edits {
-            let path = guarded.edit.path();
-            if guarded.precondition == Some(Precondition::Present)
-                && *guarded == check_edit(path, Precondition::Present)
-                && self.is_only_drafted(path)
-            {
-                *guarded = check_edit(path, Precondition::Missing);
-            }
-        }
-        let mut extras = planned.extras;
-        extras.extend((self.confirms() && !planned.is_batch).then_some(Extra::Confirm));
-        extras.extend(planned.receipt.map(|receipt| {
-            Extra::Once(Once {
-                key,
-                request: key,
-                receipt,
-            })
-        }));
-        let write = Write {
-            edits: planned.edits,
-            atomic: !planned.is_batch,
-            incarnation: None,
-            reason: self.call.reason.clone(),
-            emitted: Vec::new(),
-            extras,
-        };
-        Box::pin(self.store.write(write))
-    }
-
-    /// Always true: a tab retries its call when another tab takes over the replica.
-    fn has_key(&self) -> bool {
-        true
-    }
-}
-
-/// Returns whether the patch contains a null. The parser's depth limit bounds the recursion.
-fn has_null(patch: &serde_json::Value) -> bool {
-    patch.is_null()
-        || patch
-            .as_object()
-            .is_some_and(|fields| fields.values().any(has_null))
 }
 
 /// Builds the response to a write. `more` contains additional JSON members, each preceded by a comma.

@@ -65,6 +65,9 @@ pub enum Extra {
         forward: [u8; 8],
         revision: Revision,
     },
+    /// The writer has computed its plain edits from a tree, so the store applies them as they are: a number is a label,
+    /// and the rules for lists do not apply.
+    Literal,
 }
 
 /// The time to live (TTL) of a bag node.

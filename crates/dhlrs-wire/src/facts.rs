@@ -1,5 +1,6 @@
 //! The properties of a request that a process needs for routing and access checks.
 
+use dhlrs_bag::document::{Action, NewItem};
 use dhlrs_bag::{Content, Edit, GuardedEdit};
 use dhlrs_path::{Path, Pattern};
 
@@ -186,6 +187,14 @@ impl<'a> RequestFacts<'a> {
                 | Edit::Merge { branch, .. } => {
                     branch.rows().iter().any(|row| row.resolver.is_some())
                 }
+                Edit::Document { action, .. }
+                    if let Action::Insert {
+                        item: NewItem::Content(Content::Branch(branch)),
+                        ..
+                    } = &**action =>
+                {
+                    branch.rows().iter().any(|row| row.resolver.is_some())
+                }
                 _ => false,
             })
     }
@@ -237,6 +246,13 @@ fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator
         } => Some(path.head(path.depth().min(1))),
         Edit::Move { to, .. } => Some(to.borrowed()),
         Edit::Rename { path, label } => Some(parent(path).child(label).unwrap_or(parent(path))),
+        Edit::Document { path, action } => match &**action {
+            Action::Set(_, placement) | Action::Insert { placement, .. } if placement.overwrite => {
+                Some(path.head(path.depth().min(1)))
+            }
+            Action::Move { list, .. } => list.as_ref().map(Path::borrowed),
+            _ => None,
+        },
         _ => None,
     };
     // A position refers to siblings and shifts their indexes, so the edit touches the whole parent bag.
@@ -251,6 +267,11 @@ fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator
             position: Some(_),
             ..
         } => Some(parent(path)),
+        Edit::Document { path, action } => match &**action {
+            Action::Set(_, placement) => placement.position.as_ref().map(|_| parent(path)),
+            Action::Move { .. } => Some(parent(path)),
+            _ => None,
+        },
         _ => None,
     };
     std::iter::once(only_child.unwrap_or_else(|| edit.path().borrowed()))
@@ -269,6 +290,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Lead(_)
         | Extra::Once(_)
         | Extra::Series(_)
+        | Extra::Literal
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

@@ -319,3 +319,20 @@ impl Display for Refusal {
 }
 
 impl Error for Refusal {}
+
+impl From<dhlrs_document::PlanError> for Refusal {
+    fn from(error: dhlrs_document::PlanError) -> Self {
+        use dhlrs_document::PlanErrorKind as Kind;
+
+        let kind = match error.kind {
+            Kind::Invalid | Kind::WrongType => RefusalKind::Invalid,
+            Kind::Missing => RefusalKind::Missing,
+            Kind::BadPosition => RefusalKind::BadPosition,
+            Kind::TooLarge => RefusalKind::TooLarge,
+            Kind::PreconditionFailed => RefusalKind::PreconditionFailed,
+            Kind::ResolverGuard => RefusalKind::ResolverGuard,
+            Kind::HasChildren => return Self::bag_with_nodes(error.message),
+        };
+        Self::new(kind, error.message)
+    }
+}

@@ -1,7 +1,5 @@
 //! The builders of calls, for signatures that name them.
 
-#[doc(hidden)]
-pub use dhlrs_node::Documents;
 pub use dhlrs_node::{
     AcceptSourceBuilder, AppendBuilder, ApplyDraftsBuilder, AttachBuilder, BacklogsBuilder,
     ChangeLogBuilder, CheckpointBuilder, ConflictsBuilder, ControlBuilder, DecideBuilder,

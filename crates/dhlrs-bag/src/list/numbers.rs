@@ -16,10 +16,9 @@ const REMOVED_NUMBERS_MAX: usize = 64;
 
 /// Returns the item of a list that has this number.
 pub fn by_number<'a>(list: BagNode<'a>, label: &str) -> Option<BagNode<'a>> {
-    let removed = removed_numbers(list).filter(|_| marks::is_number(label))?;
-    let number: i64 = label.parse().ok()?;
-    let before = removed.binary_search(&number).err()?;
-    marks::child_at(list, number - before as i64)
+    let has_numbers = || list.children().any(|item| marks::is_number(item.label()));
+    let is_position = marks::is_number(label) && marks::is_marked_list(list) && !has_numbers();
+    marks::child_at(list, label.parse().ok().filter(|_| is_position)?)
 }
 
 /// Resolves item numbers in a path, such as the `1` in `list.1`, to the items' labels. A number that is itself an
@@ -71,6 +70,7 @@ pub fn edit_by_numbers(tree: &Tree, guarded: &GuardedEdit) -> Option<GuardedEdit
         *to = destination;
     }
     let (Edit::Set { path, .. }
+    | Edit::Document { path, .. }
     | Edit::SetAttributes { path, .. }
     | Edit::SetResolver { path, .. }
     | Edit::Remove { path }

@@ -2,11 +2,15 @@
 
 use std::cmp::Ordering;
 
+use super::labels::first_label_bits;
 use crate::marks::{self, POSITION};
 use crate::{Attributes, Value, longest_rising};
 
-/// The first digit of the rank of a numeric label. The next constant is the equivalent for a UUID label.
+/// The first digit of the rank of a numeric label.
 const NUMBER: u32 = 1 << 30;
+/// The first digit of the rank of a label of a first list.
+const FIRST: u32 = 3 << 29;
+/// The first digit of the rank of a UUID.
 const UUID: u32 = 1 << 31;
 /// The number of digits in a rank that is derived from a label.
 const LABEL_DIGITS: usize = 5;
@@ -27,9 +31,10 @@ impl Rank {
     }
 
     fn of_label(label: &str) -> Self {
-        let (class, bits) = match marks::is_number(label) {
-            true => (NUMBER, label.parse()),
-            false => (UUID, u128::from_str_radix(&label.replace('-', ""), 16)),
+        let (class, bits) = match first_label_bits(label) {
+            Some(bits) => (FIRST, Ok(bits)),
+            None if marks::is_number(label) => (NUMBER, label.parse()),
+            None => (UUID, u128::from_str_radix(&label.replace('-', ""), 16)),
         };
         let bits = bits.unwrap_or(u128::MAX);
         let digits = [96, 64, 32, 0].map(|shift| (bits >> shift) as u32);

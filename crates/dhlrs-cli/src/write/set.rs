@@ -3,7 +3,7 @@
 use dhlrs::Error;
 use dhlrs::builders::SetBuilder;
 use dhlrs_bag::VALUE_BYTES_MAX;
-use dhlrs_json::document::{Action, Base, WriteOptions};
+use dhlrs_json::document::Action;
 use dhlrs_wire::{RefusalCause, WriteOutcome};
 use tokio::io::AsyncReadExt;
 
@@ -146,23 +146,18 @@ pub(crate) fn request(
 ) -> Result<SetBuilder, Failure> {
     let is_document = args.value_type == Some(literal::ValueType::Json);
     let store = client.store(&target.store);
-    let options = WriteOptions {
-        parts: args.parts,
-        confirm: args.confirm,
-        ..WriteOptions::default()
-    };
     let path = target.path.clone();
     let set = if is_document {
         let document = literal::document(text)?;
         let action = match &args.base {
-            Some(base) => Action::Save(
-                document,
-                Base::new(literal::document(base).map_err(|failure| failure.at("--base"))?),
-            ),
-            None if args.update => Action::Update(document, None),
+            Some(base) => Action::Save {
+                base: literal::document(base).map_err(|failure| failure.at("--base"))?,
+                value: document,
+            },
+            None if args.update => Action::Update(document),
             None => Action::set(document),
         };
-        store.set_document(path, action, options)
+        store.set_document(path, action).parts(args.parts)
     } else {
         store.set(path, literal::parse(text, args.value_type)?)
     };

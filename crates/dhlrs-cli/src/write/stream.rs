@@ -2,7 +2,6 @@
 
 mod batcher;
 mod batches;
-mod documents;
 mod lines;
 mod outage;
 mod report;
@@ -13,7 +12,7 @@ use std::{
     future::{Future, poll_fn},
     pin::Pin,
     task::Poll,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use dhlrs::Error;
@@ -21,7 +20,6 @@ use dhlrs_path::StoreName;
 use dhlrs_wire::WriteOutcome;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 
-use self::documents::{Pipeline, has_documents};
 use self::lines::Lines;
 use self::outage::{RETRY_PAUSE, is_away, is_near};
 use self::report::Report;
@@ -67,11 +65,8 @@ pub(crate) async fn set_lines(
     }
     let mut lines = Lines::new();
     let mut on_the_way: FuturesUnordered<Write<'_>> = FuturesUnordered::new();
-    let has_documents = has_documents(args);
     let mut flow = Flow {
-        has_documents,
-        pipeline: Pipeline::default(),
-        timeout: client.timeout(),
+        has_documents: has_documents(args),
         sessions: Sessions::default(),
         window: Window::new(args.in_flight, client.timeout()),
     };
@@ -107,15 +102,6 @@ pub(crate) async fn set_lines(
                         continue;
                     }
                 };
-                if has_documents && flow.pipeline.enter(&line, on_the_way.is_empty(), json) {
-                    while let Some(outcome) = on_the_way.next().await {
-                        flow.outcome(outcome, &mut report)?;
-                        report.flush()?;
-                    }
-                    if report.was_cut_off && !report.reconnects(client, lines.number - 1).await {
-                        return Ok(report.worst);
-                    }
-                }
                 match write(client, args, &mut flow.sessions, &mut report, lines.number, &line) {
                     Ok(mut write) => {
                         flow.window.enter(line.len());
@@ -178,11 +164,13 @@ fn write<'a>(
     Ok(Box::pin(write))
 }
 
+fn has_documents(args: &SetArgs) -> bool {
+    args.value_type == Some(crate::values::literal::ValueType::Json)
+}
+
 /// Flow control: decides whether another line may be sent.
 struct Flow {
     has_documents: bool,
-    pipeline: Pipeline,
-    timeout: Duration,
     sessions: Sessions,
     window: Window,
 }
@@ -206,9 +194,6 @@ impl Flow {
         self.window.leave(bytes, sent_at.elapsed());
         match result {
             Ok(done) => {
-                if self.has_documents {
-                    self.pipeline.note_answer(sent_at.elapsed(), self.timeout);
-                }
                 for bag in done.replaced.iter().filter(|_| !self.has_documents) {
                     remark_replaced(&format!("line {line}: {bag}"), report.json);
                 }

@@ -4,10 +4,8 @@ use std::io::{self, Read};
 
 use dhlrs::Error;
 use dhlrs_bag::formats::Utf8Reader;
-use dhlrs_json::document::{
-    DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteTarget, parse_step,
-};
-use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, WriteOutcome};
+use dhlrs_json::document::Steps;
+use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 use tokio::task::spawn_blocking;
 
 use crate::client::Client;
@@ -29,7 +27,7 @@ pub(crate) async fn transaction(
 ) -> Result<Exit, Failure> {
     let text = spawn_blocking(input).await;
     let text = text.map_err(|cause| broke_off("reading standard input", &cause))??;
-    let mut steps = Vec::new();
+    let mut steps = Steps::default();
     // The input line number of each step.
     let mut lines: Vec<u64> = Vec::new();
     for (number, line) in (1..)
@@ -39,14 +37,13 @@ pub(crate) async fn transaction(
         if lines.len() == EDITS_MAX {
             return Err(too_large(format!("more than {EDITS_MAX} steps")));
         }
-        let step = parse_step(&args.target.path, line, &steps).map_err(|cause| {
+        steps.push_json(&args.target.path, line).map_err(|cause| {
             // Each line is parsed separately, so the parser always reports line 1.
             let why = cause
                 .to_string()
                 .replace(" at line 1 column ", " at column ");
             Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
         })?;
-        steps.push(step);
         lines.push(number);
     }
     if lines.is_empty() {
@@ -56,47 +53,29 @@ pub(crate) async fn transaction(
         )
         .hint(STEP_HINT));
     }
-    let store = client.store(&args.target.store);
-    let driver = DocumentDriver {
-        store: &store.documents(client.timeout()),
-        target: &Sender {
-            client,
-            args: &args,
-        },
-        // Keep numeric paths such as `list.0` valid for the items of written lists, as the Rust API does.
-        options: WriteOptions {
-            is_typed: true,
-            unique_labels: args.unique_labels,
-            ..WriteOptions::default()
-        },
-    };
-    let done = driver.run(&steps).await;
-    let done = done
-        .map_err(|(step, cause)| refused(cause, step.and_then(|step| lines.get(step))))?
-        .written;
+    let only = (lines.len() == 1 && steps.guards.is_empty()).then_some(0);
+    let mut write = client.store(&args.target.store).write_steps(steps, false);
+    if let Some(reason) = &args.reason {
+        write = write.reason(reason);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        write = write.if_locked(holder);
+    }
+    let done = write
+        .timeout(client.timeout())
+        .outcome()
+        .await
+        .map_err(|cause| {
+            let is_of_step =
+                cause.refusal().is_some() && !cause.is_outage() && !cause.is_failed_check();
+            let line = cause
+                .edit()
+                .or(only.filter(|_| is_of_step))
+                .and_then(|step| lines.get(step));
+            refused(cause.without_edit(), line)
+        })?;
     let address = client.address(&args.target).to_string();
     outcome::print(&address, &done, json, out)
-}
-
-struct Sender<'a> {
-    client: &'a Client,
-    args: &'a TransactionArgs,
-}
-
-impl WriteTarget<Error> for Sender<'_> {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Error> {
-        let mut write = self
-            .client
-            .store(&self.args.target.store)
-            .write_planned(write);
-        if let Some(reason) = &self.args.reason {
-            write = write.reason(reason);
-        }
-        if let Some(holder) = &self.args.locked.if_locked {
-            write = write.if_locked(holder);
-        }
-        write.timeout(self.client.timeout()).outcome()
-    }
 }
 
 fn input() -> Result<String, Failure> {

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, Branch, Edit, Label, List, Row, Value};
-use dhlrs_json::document::OldContent;
-use dhlrs_node::{Error, StoreHandle};
+use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
 
 use self::stored_bag::{BagKind, StoredBag};
@@ -360,8 +359,8 @@ impl<'a> Aligner<'a> {
                 stored.is_numbered &= row.label == kept.own.label;
                 row.label = kept.own.label.clone();
             } else if !stored.is_numbered || is_replica(&self.source, &mut self.is_replica).await {
-                let documents = self.source.store.documents(self.source.timeout);
-                let label = OldContent::<Error>::new_label(&documents);
+                let label =
+                    dhlrs_json::document::last_label(self.source.store.append("", 0).path());
                 row.label = Label::new(&label.to_string()).map_err(unfit)?;
                 mark(around, marks::SHAPE, Shape::List.name());
                 if !stored.has_stray_number {
@@ -476,12 +475,7 @@ impl<'a> Aligner<'a> {
 /// A caller that may not query the kind of store may still import.
 async fn is_replica(source: &Source, known: &mut Option<bool>) -> bool {
     if known.is_none() {
-        let documents = source.store.documents(source.timeout);
-        *known = Some(
-            OldContent::<Error>::is_replica(&documents)
-                .await
-                .unwrap_or(false),
-        );
+        *known = Some(source.store.conflicts("").await.is_ok());
     }
     *known == Some(true)
 }

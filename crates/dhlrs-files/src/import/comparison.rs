@@ -297,7 +297,7 @@ impl<'a> Writer<'a> {
         }
         if let Some(whole) = in_one(&edits) {
             match self
-                .send(self.guarded(self.store.transaction(whole), guard))
+                .send(self.guarded(self.store.transaction(whole).literal(), guard))
                 .await
             {
                 Err(error) if is_refused(&error, RefusalKind::TooLarge) => {}
@@ -307,7 +307,7 @@ impl<'a> Writer<'a> {
         notes.add(FileNote::SeveralRevisions);
         for (index, part) in in_parts(edits).into_iter().enumerate() {
             let sent = self
-                .send(self.guarded(self.store.batch(part), guard.take()))
+                .send(self.guarded(self.store.batch(part).literal(), guard.take()))
                 .await;
             sent.map_err(|error| match index {
                 0 => error,

@@ -136,7 +136,7 @@ impl Source {
                 .view(View::Stored)
                 .timeout(self.timeout)
         };
-        let mut rows = match self.store.documents(self.timeout).retrying(read).await {
+        let mut rows = match read().await {
             // A denied read is not an error, because the store still checks the rights for the write.
             Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => return Ok(None),
             rows => rows.map_err(interrupted)?,

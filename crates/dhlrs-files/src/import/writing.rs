@@ -4,7 +4,6 @@ use std::io::{self, Read};
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, marks};
-use dhlrs_json::document::check_items;
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, View};
@@ -37,7 +36,6 @@ pub(super) async fn import(
         mut notes,
     } = import;
     let address = store.address().clone().at(path?);
-    check_items::<dhlrs_node::Error>(&store.documents(options.timeout), address.path()).await?;
     let input = CountingReader { input, progress };
     let options = Arc::new(options);
     let compares = options.replace || options.if_missing || options.dry_run;
@@ -211,7 +209,7 @@ impl Writer<'_> {
 
     // Writes an edit. Returns the number of bag nodes that were refused.
     async fn write(&mut self, edit: Edit) -> Result<u64, FileError> {
-        self.send(self.store.batch(vec![GuardedEdit::from(edit)]))
+        self.send(self.store.batch(vec![GuardedEdit::from(edit)]).literal())
             .await
     }
 

@@ -5,7 +5,6 @@ use std::{fmt, io};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind};
-use dhlrs_json::document::PlanError;
 use dhlrs_node::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::RefusalKind;
@@ -19,8 +18,6 @@ pub(crate) struct Failure {
     kind: &'static str,
     pub(crate) message: String,
     hint: Option<String>,
-    /// The index of the refused edit, and the message without it.
-    edit: Option<Box<(usize, String)>>,
 }
 
 impl Failure {
@@ -30,8 +27,15 @@ impl Failure {
             kind,
             message: message.to_string(),
             hint: None,
-            edit: None,
         }
+    }
+
+    /// Names the step of a transaction that has failed.
+    pub(crate) fn in_step(mut self, index: Option<usize>) -> Self {
+        if let Some(index) = index {
+            self.message.insert_str(0, &format!("step {}: ", index + 1));
+        }
+        self
     }
 
     pub(crate) fn usage(message: impl fmt::Display) -> Self {
@@ -109,22 +113,6 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
     })
 }
 
-impl PlanError for Failure {
-    fn is_refusal(&self, kind: RefusalKind) -> bool {
-        self.is(kind)
-    }
-
-    fn message_mut(&mut self) -> &mut String {
-        &mut self.message
-    }
-
-    fn take_edit(&mut self) -> Option<usize> {
-        let (edit, reason) = *self.edit.take()?;
-        self.message = reason;
-        Some(edit)
-    }
-}
-
 impl From<dhlrs_wire::Refusal> for Failure {
     fn from(refusal: dhlrs_wire::Refusal) -> Self {
         Error::from(refusal).into()
@@ -132,7 +120,7 @@ impl From<dhlrs_wire::Refusal> for Failure {
 }
 
 impl From<Error> for Failure {
-    fn from(mut error: Error) -> Self {
+    fn from(error: Error) -> Self {
         match error.kind() {
             _ if error.outcome_unknown() => Self::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", error)
                 .hint("the write may or may not have been applied: read the path before you repeat the write"),
@@ -141,7 +129,6 @@ impl From<Error> for Failure {
             ErrorKind::Refused(kind) => {
                 let mut failure = Self::refused(kind, &error);
                 failure.hint = hint(kind).map(str::to_owned);
-                failure.edit = error.take_edit().map(|edit| Box::new((edit, error.to_string())));
                 failure
             }
             ErrorKind::BadPath => Self::new(StatusCode::BAD_REQUEST, "bad_address", error),

@@ -6,9 +6,8 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
-use dhlrs_json::document::{Action, by_places};
+use dhlrs_wire::WritePurpose;
 use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{Selection, WritePurpose};
 
 use crate::access;
 use crate::read::evaluation::why;
@@ -20,7 +19,7 @@ use crate::response::failure::Failure;
 use crate::response::json_answer;
 use crate::state::Api;
 use crate::stream;
-use crate::write::documents::{DocumentWriter, documents_of};
+use crate::write::documents::DocumentWriter;
 use crate::write::{Writer, attachments, expiry, lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +30,7 @@ pub(super) enum Resource {
 
 pub(super) async fn execute(
     api: &Arc<Api>,
-    (resource, principal, mut target): (Resource, &Arc<Principal>, Target),
+    (resource, principal, target): (Resource, &Arc<Principal>, Target),
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
@@ -48,14 +47,6 @@ pub(super) async fn execute(
     let mut parameters = Parameters::parse(request.uri.query())?;
     if let Some(token) = parameters.take("reach")? {
         api.node.handle(&target.store).reach(&token).await?;
-    }
-    if let Selection::Path(path) = &mut target.selection
-        && !path.labels_only()
-        && parameters.text("move").is_none()
-        && !stream::is_wanted(request)
-    {
-        let store = api.node.handle(&target.store);
-        *path = Box::pin(by_places::<Failure>(&documents_of(&store), path)).await?;
     }
     match request.method {
         Method::GET | Method::HEAD => read(api, principal, target, request, &parameters).await,
@@ -173,8 +164,16 @@ async fn write(
         Method::DELETE => documents.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
         _ if parameters.flag("move")? => documents.shift().await,
-        _ if parameters.flag("restore")? => documents.settle("restore", Action::Restore).await,
-        _ if parameters.flag("dismiss")? => documents.settle("dismiss", Action::Dismiss).await,
+        _ if parameters.flag("restore")? => {
+            documents
+                .settle("restore", dhlrs_node::StoreHandle::restore_record)
+                .await
+        }
+        _ if parameters.flag("dismiss")? => {
+            documents
+                .settle("dismiss", dhlrs_node::StoreHandle::dismiss_records)
+                .await
+        }
         _ if parameters.flag("add")? => documents.add().await,
         _ if parameters.flag("typed")? => writer.append_typed().await,
         _ => documents.insert().await,

@@ -1,29 +1,19 @@
 //! The writes of documents: all writes of values, except those with `?typed`.
 
-use std::time::Duration;
-
 use axum::http::{StatusCode, header};
 use axum::response::Response;
-use dhlrs_bag::Position;
-use dhlrs_json::amount_from_json;
-use dhlrs_json::document::{
-    Action, Document, DocumentDriver, DocumentOutcome, Pending, PlannedWrite, WriteOptions,
-    WriteStep, WriteTarget, last_label, parse_steps, position_of,
-};
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, StoreHandle};
+use dhlrs_bag::{Edit, Position};
+use dhlrs_json::document::{Action, Document, NewItem, Steps, position_of};
+use dhlrs_json::{amount_from_json, parse_save, placed_members, sum_member};
+use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{EDITS_MAX, RefusalKind, WriteOutcome};
+use dhlrs_wire::{EDITS_MAX, Receipt, RefusalKind, WriteOutcome};
 use serde_json::value::RawValue;
 
-use crate::access::{check_edit, check_place, keys};
+use crate::access::check_place;
 use crate::response::failure::Failure;
-use crate::response::with_header;
 use crate::write::Writer;
-
-pub(crate) const fn documents_of(store: &StoreHandle) -> Documents<'_> {
-    store.documents(Duration::from_millis(DEFAULT_TIMEOUT_MS))
-}
 
 pub(crate) struct DocumentWriter<'a>(pub(crate) &'a Writer<'a>);
 
@@ -58,9 +48,9 @@ impl DocumentWriter<'_> {
         }
         let path = target.path()?;
         let action = if parameters.flag("base")? {
-            Action::parse_save(body)?
+            parse_save(body)?
         } else if parameters.flag("update")? {
-            Action::Update(Document::parse(body)?, None)
+            Action::Update(Document::parse(body)?)
         } else {
             Action::set(Document::parse(body)?)
         };
@@ -96,41 +86,31 @@ impl DocumentWriter<'_> {
 
     pub(crate) async fn delete(&self) -> Result<Response, Failure> {
         self.0.parameters.only(&["reason", "lock"])?;
-        self.answer(self.0.target.path()?, Action::Remove).await
+        let path = self.0.target.path()?.clone();
+        let outcome = self
+            .0
+            .write(vec![Edit::Remove { path }], Receipt::Nothing)
+            .await?;
+        Ok(self.0.written(StatusCode::OK, &outcome, ""))
     }
 
     pub(crate) async fn add(&self) -> Result<Response, Failure> {
         self.0.parameters.only(&["add", "reason", "ttl", "lock"])?;
         let amount = amount_from_json(&self.0.body).map_err(Failure::bad_input)?;
-        self.answer(self.0.target.bag_node()?, Action::Add(amount))
-            .await
+        let outcome = self
+            .write(self.0.target.bag_node()?, Action::Add(amount), Receipt::Sum)
+            .await?;
+        Ok(self
+            .0
+            .written(StatusCode::OK, &outcome, &sum_member(&outcome)))
     }
 
     pub(crate) async fn insert(&self) -> Result<Response, Failure> {
         self.0.parameters.only(&[
             "typed", "reason", "add", "ttl", "lock", "at", "before", "after", "list", "keyed",
         ])?;
-        let bag = self.0.target.bag_node()?;
-        let outcome = self
-            .write(
-                bag,
-                Action::insert(Document::parse(&self.0.body)?, self.position()?).into_shape(
-                    self.0.parameters.flag("list")?,
-                    self.0.parameters.flag("keyed")?,
-                ),
-            )
-            .await?;
-        let label = outcome.item.as_ref().map(last_label).unwrap_or_default();
-        let answer = self.0.written(
-            StatusCode::CREATED,
-            &outcome.written,
-            &outcome.json_members(),
-        );
-        Ok(with_header(
-            answer,
-            header::LOCATION,
-            self.0.location(&label),
-        ))
+        let item = NewItem::Document(Document::parse(&self.0.body)?);
+        self.0.append(item, None, self.position()?).await
     }
 
     pub(crate) async fn shift(&self) -> Result<Response, Failure> {
@@ -145,17 +125,45 @@ impl DocumentWriter<'_> {
             return Err(Failure::usage("a move must not have a body")
                 .hint("give the destination in the URL: ?move&to=LIST&at=0"));
         }
-        let action = Action::Move(
-            parameters.parsed("to")?,
-            self.position()?.unwrap_or(Position::Last),
+        let (item, list) = (
+            target.bag_node()?,
+            parameters.parsed::<Path<'static>>("to")?,
         );
-        self.answer(target.bag_node()?, action).await
+        let destination = list
+            .clone()
+            .unwrap_or_else(|| item.parent().unwrap_or_default().into_owned());
+        let position = self.position()?.unwrap_or(Position::Last);
+        let outcome = self
+            .write(item, Action::Move { list, position }, Receipt::Label)
+            .await?;
+        let members = placed_members(&destination, outcome.receipt.as_deref().unwrap_or_default());
+        Ok(self.0.written(StatusCode::OK, &outcome, &members))
     }
 
     /// Restores or dismisses a removed record.
-    pub(crate) async fn settle(&self, flag: &str, action: Action) -> Result<Response, Failure> {
-        self.0.parameters.only(&[flag, "reason"])?;
-        self.answer(self.0.target.bag_node()?, action).await
+    pub(crate) async fn settle(
+        &self,
+        flag: &str,
+        settle: fn(&StoreHandle, Path<'static>) -> WriteBuilder,
+    ) -> Result<Response, Failure> {
+        let Writer {
+            parameters,
+            principal,
+            target,
+            store,
+            ..
+        } = self.0;
+        parameters.only(&[flag, "reason"])?;
+        self.0
+            .refuse_conditions("omit the header: the conflict itself is the condition")?;
+        let path = target.bag_node()?;
+        check_place(principal, Right::Write, target, path)?;
+        let write = self
+            .0
+            .with_options(settle(store, path.clone()), path, Receipt::Nothing)?;
+        Ok(self
+            .0
+            .written(StatusCode::OK, &self.0.readable(write.outcome().await?), ""))
     }
 
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
@@ -173,51 +181,26 @@ impl DocumentWriter<'_> {
         self.0
             .refuse_conditions("a step of a transaction must specify its condition in `if`")?;
         self.0.parameters.only(&["reason", "files", "lock"])?;
-        let steps = parse_steps(&steps).map_err(Failure::bad_input)?;
-        let answer = self
-            .driver(&documents_of(&self.0.store))?
-            .transaction(&steps)
-            .await?;
-        Ok(self.0.written(StatusCode::OK, &answer, ""))
+        let steps = Steps::parse(&steps).map_err(Failure::bad_input)?;
+        let written = self.0.send(steps, &Path::ROOT, Receipt::Nothing).await;
+        let outcome = written.map_err(|(step, failure)| failure.in_step(step))?;
+        Ok(self.0.written(StatusCode::OK, &outcome, ""))
     }
 
     async fn answer(&self, path: &Path<'static>, action: Action) -> Result<Response, Failure> {
-        let outcome = self.write(path, action).await?;
-        Ok(self
-            .0
-            .written(StatusCode::OK, &outcome.written, &outcome.json_members()))
+        let outcome = self.write(path, action, Receipt::Nothing).await?;
+        Ok(self.0.written(StatusCode::OK, &outcome, ""))
     }
 
     async fn write(
         &self,
         path: &Path<'static>,
         action: Action,
-    ) -> Result<DocumentOutcome, Failure> {
-        let (precondition, unchanged_since) = self.0.conditions()?;
-        let step = WriteStep {
-            path: path.clone(),
-            action,
-            precondition,
-            unchanged_since,
-        };
-        self.driver(&documents_of(&self.0.store))?.write(step).await
-    }
-
-    fn driver<'d>(
-        &'d self,
-        store: &'d Documents<'_>,
-    ) -> Result<DocumentDriver<'d, Failure>, Failure> {
-        let options = WriteOptions {
-            files: self.0.parameters.flag("files")?,
-            parts: self.0.parameters.flag("parts")?,
-            confirm: self.0.parameters.flag("confirm")?,
-            ..WriteOptions::default()
-        };
-        Ok(DocumentDriver {
-            store,
-            target: self,
-            options,
-        })
+        receipt: Receipt,
+    ) -> Result<WriteOutcome, Failure> {
+        self.0
+            .write(vec![Edit::document(path.clone(), action)], receipt)
+            .await
     }
 
     fn position(&self) -> Result<Option<Position>, Failure> {
@@ -228,35 +211,5 @@ impl DocumentWriter<'_> {
             parameters.text("after"),
         )
         .map_err(Failure::usage)
-    }
-}
-
-impl WriteTarget<Failure> for DocumentWriter<'_> {
-    fn send(&self, mut write: PlannedWrite) -> Pending<'_, WriteOutcome, Failure> {
-        Box::pin(async move {
-            let Writer {
-                principal, store, ..
-            } = self.0;
-            // Only edits of attributes need a check. Other planned edits refer only to files that were read at the
-            // caller's paths.
-            for guarded in &write.edits {
-                if guarded.edit.path().query().is_some() {
-                    check_edit(principal, self.0.target, store, &guarded.edit).await?;
-                }
-            }
-            let subject = std::mem::take(&mut write.subject);
-            let receipt = write.receipt;
-            self.0
-                .send_with_options(store.write_planned(write), &subject, receipt)
-                .await
-        })
-    }
-
-    fn check_place(&self, path: &Path<'_>) -> Result<(), Failure> {
-        check_place(self.0.principal, Right::Write, self.0.target, path)
-    }
-
-    fn has_key(&self) -> bool {
-        self.0.request.headers.contains_key(keys::HEADER)
     }
 }

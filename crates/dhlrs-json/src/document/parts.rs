@@ -1,19 +1,94 @@
 //! Splits a document that is too large for one transaction.
 
+use std::fmt::Display;
+
 use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Row};
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, WriteOutcome};
 
 /// A large write is split into parts, and each part ends once it reaches this size in bytes. A part that exceeds this
 /// size by one row still fits in a message.
 const PART_BYTES: usize = 128 << 10;
+
+/// One of the writes of a large document.
+#[derive(Debug)]
+pub struct Part {
+    pub edits: Vec<GuardedEdit>,
+    pub extras: Vec<Extra>,
+    pub is_atomic: bool,
+    /// Whether the part replaces the old content, and so takes the options of the call.
+    pub is_first: bool,
+}
+
+/// Writes edits that end in one large `set` of `path`: first with an empty bag, then the content, and last the `extras`.
+pub async fn write_in_parts<
+    E: From<Refusal> + Display,
+    F: Future<Output = Result<WriteOutcome, E>>,
+>(
+    path: &Path<'static>,
+    mut edits: Vec<GuardedEdit>,
+    extras: Vec<Extra>,
+    send: impl Fn(Part) -> F,
+) -> Result<WriteOutcome, E> {
+    let merge = |branch| {
+        GuardedEdit::from(Edit::Merge {
+            path: path.clone(),
+            branch,
+        })
+    };
+    let branches = split(&mut edits)?;
+    // This tells a replica that the content returns.
+    edits.extend((!branches.is_empty()).then(|| merge(Branch::new())));
+    let emptying = Part {
+        edits,
+        extras: vec![Extra::Literal],
+        is_atomic: true,
+        is_first: true,
+    };
+    let mut written = send(emptying).await?;
+    let incomplete = |why: &dyn Display| {
+        let message = format!(
+            "only a part of the document was written to `{path}`, so write it again: {why}"
+        );
+        E::from(Refusal::new(RefusalKind::Unavailable, message).with_unknown_outcome())
+    };
+    for branch in branches {
+        // Without this precondition, two concurrent writers of one list would mix their items.
+        let guard = Extra::Unchanged {
+            path: path.clone(),
+            revision: written.revision.into(),
+        };
+        let part = Part {
+            edits: vec![merge(branch)],
+            extras: vec![Extra::Literal, guard],
+            is_atomic: false,
+            is_first: false,
+        };
+        let merged = send(part).await.map_err(|error| incomplete(&error))?;
+        if let Some(refusal) = merged.refusals.first() {
+            return Err(incomplete(&refusal.message()));
+        }
+        written.revision = merged.revision;
+        written.changed = merged.changed;
+    }
+    if !extras.is_empty() {
+        send(Part {
+            edits: Vec::new(),
+            extras,
+            is_atomic: true,
+            is_first: false,
+        })
+        .await?;
+    }
+    Ok(written)
+}
 
 /// Replaces the branch in the edits of a `set` with an empty bag. Returns the parts that are merged into that bag.
 ///
 /// # Errors
 ///
 /// The branch is not a valid tree. Nothing has been removed in that case.
-pub(super) fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
+fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
     let too_large = |error: &dyn std::fmt::Display| Refusal::new(RefusalKind::TooLarge, error);
     let Some(Edit::Set {
         path,

@@ -63,7 +63,7 @@ pub fn flat_items(list: &ReadRow) -> Vec<ReadRow> {
     };
     let rows = items.iter().enumerate().map(|(index, value)| ReadRow {
         depth: 1,
-        name: index.to_string(),
+        name: dhlrs_bag::marks::scalar_label(index, value).to_string(),
         value: Some(value.clone()),
         attributes: Attributes::new(),
         resolver: None,

@@ -8,7 +8,7 @@ use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::{ConflictKind, TestReplica};
 use serde_json::{Value as Json, json};
 
-use crate::store::{Store, document};
+use crate::store::{Store, document, removal, set};
 
 const LISTS: [&str; 2] = ["todo", "done"];
 const STEPS: usize = 30;
@@ -92,7 +92,7 @@ impl History {
         }));
         let is_typed = history.random.chance(50);
         history.trace = format!("seed {seed}, typed: {is_typed}, {board}\n");
-        history.stores[0].write("board", Action::set(document(&board, is_typed)), is_typed);
+        history.stores[0].write("board", set(&board, is_typed));
         history.merge(1, 0);
         history.merge(2, 0);
         history
@@ -262,19 +262,22 @@ fn write_json(store: &mut Store, way: Way, change: Change, board: &Json) {
     let parsed = |json: &Json| document(json, false);
     let (path, action) = match (way, change) {
         (Way::Set, _) => ("board".to_owned(), Action::set(parsed(board))),
-        (Way::Update, _) => ("board".to_owned(), Action::Update(parsed(board), None)),
+        (Way::Update, _) => ("board".to_owned(), Action::Update(parsed(board))),
         (_, Change::Append { list, record }) => (list, Action::insert(parsed(&record), None)),
         (_, Change::Insert { list, at, record }) => {
             (list, Action::insert(parsed(&record), Some(position_at(at))))
         }
         (_, Change::Move { item, list, at }) => (
             item,
-            Action::Move(Some(list.parse().unwrap()), position_at(at)),
+            Action::Move {
+                list: Some(list.parse().unwrap()),
+                position: position_at(at),
+            },
         ),
         (_, Change::Edit { item, field, value }) => {
             (item, Action::Patch(parsed(&json!({field: value}))))
         }
-        (_, Change::Remove { item }) => (item, Action::Remove),
+        (_, Change::Remove { item }) => return drop(store.run(&[removal(&item)], false).unwrap()),
     };
-    store.write(&path, action, false);
+    store.write(&path, action);
 }

@@ -85,8 +85,8 @@ fn a_whole_value_and_a_record_that_is_written_again_are_no_conflicts() {
 #[test]
 fn a_move_beside_a_removal_keeps_an_item_whole_only_in_another_list() {
     let [mut one, mut two] = replicas(&json!({"a": [{"id": 0}, {"id": 1}, {"id": 2}], "b": []}));
-    one.remove("doc.a.1").unwrap();
     one.remove("doc.a.2").unwrap();
+    one.remove("doc.a.1").unwrap();
     two.move_item("doc.a.1", "doc.a", 0).unwrap();
     two.move_item("doc.a.2", "doc.b", 0).unwrap();
     one.merge(&two);

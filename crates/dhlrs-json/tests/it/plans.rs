@@ -1,8 +1,8 @@
 //! Laws of the planner, in owned and replicated stores, for JSON and for Rust types.
 
-use std::sync::Arc;
-
-use dhlrs_json::document::{Action, Basis, Document, Old, WriteStep, position_at};
+use dhlrs_bag::{Change, GuardedEdit};
+use dhlrs_document::{Basis, LabelSeed, StoredCopy};
+use dhlrs_json::document::{Action, Document, position_at};
 use dhlrs_process_testkit::repetitions;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use crate::store::{Store, document};
+use crate::store::{Store, document, removal, set, step};
 
 const PLAIN_KEYS: &[&str] = &["a", "b", "id"];
 const ODD_KEYS: &[&str] = &["a", "id", "id", "0", "1", "", "x.y", "#0", "_pos"];
@@ -26,11 +26,11 @@ proptest! {
     ) {
         let mut store = Store::new(is_replica.then_some(1));
         for (json, [is_update, is_typed]) in writes {
-            let action = match is_update {
-                true => update(&store, &json, is_typed),
-                false => Action::set(document(&json, is_typed)),
-            };
-            store.write("doc", action, is_typed);
+            if is_update {
+                update(&mut store, &json, is_typed);
+            } else {
+                store.write("doc", set(&json, is_typed));
+            }
             prop_assert_eq!(store.json("doc"), json);
         }
     }
@@ -43,8 +43,8 @@ proptest! {
     ) {
         let mut json = json!({"a": json, "b": 0});
         let mut store = Store::new(is_replica.then_some(1));
-        store.write("doc", Action::set(document(&json, was_typed)), was_typed);
-        let changes = store.write("doc", update(&store, &json, is_typed), is_typed);
+        store.write("doc", set(&json, was_typed));
+        let changes = update(&mut store, &json, is_typed);
         prop_assert!(changes.is_empty(), "{changes:?}");
 
         let mut fields = places(&json);
@@ -53,8 +53,10 @@ proptest! {
         let path = field.get(&fields).0.clone();
         *json.pointer_mut(&pointer(&path)).unwrap() = json!("changed");
         let mut expected = store.bag().clone();
+        // An item that changes in all its values is another item.
+        prop_assume!(!path.contains('#') || has_other_value(&json, &path));
         expected.set(&path, "changed").unwrap();
-        store.write("doc", update(&store, &json, is_typed), is_typed);
+        update(&mut store, &json, is_typed);
         prop_assert_eq!(nodes(store.bag()), nodes(&expected));
     }
 
@@ -65,9 +67,9 @@ proptest! {
     ) {
         let mut known = Vec::from_iter(boards[0].iter().flatten().map(|card| card.id));
         let mut store = Store::new(is_replica.then_some(1));
-        store.write("doc", Action::set(document(&with_owners(&boards[0], &known), was_typed)), was_typed);
+        store.write("doc", set(&with_owners(&boards[0], &known), was_typed));
         for board in &boards[1..] {
-            store.write("doc", typed_update(&store, board), true);
+            typed_update(&mut store, board);
             known.retain(|id| board.iter().flatten().any(|card| card.id == *id));
             prop_assert_eq!(store.json("doc"), with_owners(board, &known));
         }
@@ -81,16 +83,16 @@ proptest! {
     ) {
         let mut whole = Store::new(is_replica.then_some(1));
         let json = json!({"a": json, "b": [{"id": 0}, {"id": 1, "a": []}, {"id": 2}]});
-        whole.write("doc", Action::set(document(&json, is_typed)), is_typed);
+        whole.write("doc", set(&json, is_typed));
         let mut single = whole.clone();
         let mut steps = Vec::new();
         for (kind, indexes, json) in draws {
-            let step = [step(&single.json("doc"), kind, indexes, document(&json, is_typed))];
-            if single.run(&step, is_typed).is_ok() {
+            let step = [any_step(&single.json("doc"), kind, indexes, document(&json, is_typed))];
+            if single.run(&step, false).is_ok() {
                 steps.extend(step);
             }
         }
-        let result = whole.run(&steps, is_typed);
+        let result = whole.run(&steps, false);
         prop_assert!(result.is_ok(), "{result:?} for {steps:?}");
         prop_assert_eq!(whole.json("doc"), single.json("doc"), "{:?}", steps);
     }
@@ -100,16 +102,13 @@ proptest! {
 fn a_transaction_patches_a_list_that_it_has_extended() {
     let mut store = Store::new(None);
     let parsed = |json| document(&json, false);
-    store.write("doc", Action::set(parsed(json!([{}]))), false);
+    store.write("doc", Action::set(parsed(json!([{}]))));
     let actions = [
         Action::insert(parsed(json!(1)), None),
         Action::Patch(parsed(json!({"a": 1}))),
     ];
     store
-        .run(
-            &actions.map(|action| WriteStep::new("doc".parse().unwrap(), action)),
-            false,
-        )
+        .run(&actions.map(|action| step("doc", action)), false)
         .unwrap();
     assert_eq!(store.json("doc"), json!({"a": 1}));
 }
@@ -120,14 +119,11 @@ fn a_transaction_extends_a_list_that_it_has_made_of_an_object() {
     let parsed = |json| document(&json, false);
     let actions = [
         Action::set(parsed(json!({"a": 1}))),
-        Action::Update(parsed(json!([{}])), None),
+        Action::Update(parsed(json!([{}]))),
         Action::insert(parsed(json!(1)), Some(position_at(0))),
     ];
     store
-        .run(
-            &actions.map(|action| WriteStep::new("doc".parse().unwrap(), action)),
-            false,
-        )
+        .run(&actions.map(|action| step("doc", action)), false)
         .unwrap();
     assert_eq!(store.json("doc"), json!([1, {}]));
 }
@@ -185,22 +181,35 @@ fn with_owners(board: &[Vec<Card>; 2], ids: &[u8]) -> Json {
         .collect()
 }
 
-fn update(store: &Store, json: &Json, is_typed: bool) -> Action {
-    match is_typed {
-        true => typed_update(store, json),
-        false => Action::Update(document(json, false), None),
+fn update(store: &mut Store, json: &Json, is_typed: bool) -> Vec<Change> {
+    if is_typed {
+        return typed_update(store, json);
     }
+    store.write("doc", Action::Update(document(json, false)))
 }
 
-fn typed_update<T: Serialize + DeserializeOwned>(store: &Store, value: &T) -> Action {
-    let node = store.bag().root().child("doc");
-    let basis =
-        node.map(|node| Basis::new(Old::of(node).unwrap(), &node.to_type::<T>().unwrap()).unwrap());
-    Action::Update(Document::from_type(value).unwrap(), basis.map(Arc::new))
+fn typed_update<T: Serialize + DeserializeOwned>(store: &mut Store, value: &T) -> Vec<Change> {
+    let new = Document::from_type(value).unwrap();
+    let Some(node) = store.bag().root().child("doc") else {
+        return store.write("doc", Action::set(new));
+    };
+    let basis = Basis::new(StoredCopy::of(node).unwrap(), &node.to_type::<T>().unwrap()).unwrap();
+    let seed = LabelSeed {
+        wall_ms: store.bag().revision(),
+        ..LabelSeed::default()
+    };
+    store
+        .run(&basis.difference(&new, seed).unwrap(), true)
+        .unwrap()
 }
 
 /// A step at some path of the current document. It may be refused.
-fn step(present: &Json, kind: u8, [place, list, at]: [Index; 3], document: Document) -> WriteStep {
+fn any_step(
+    present: &Json,
+    kind: u8,
+    [place, list, at]: [Index; 3],
+    document: Document,
+) -> GuardedEdit {
     let places = places(present);
     let mut lists = places.clone();
     lists.retain(|(_, part)| part.is_array());
@@ -211,14 +220,20 @@ fn step(present: &Json, kind: u8, [place, list, at]: [Index; 3], document: Docum
     let position = position_at(at.index(items.as_array().map_or(0, Vec::len) + 1) as i64);
     let (path, action) = match kind {
         0 => (place, Action::set(document)),
-        1 => (place, Action::Update(document, None)),
+        1 => (place, Action::Update(document)),
         2 => (place, Action::Patch(document)),
-        3 => (place, Action::Remove),
+        3 => return removal(place),
         4 => (list, Action::insert(document, Some(position))),
         5 if items.is_array() => (list, Action::insert(document, None)),
-        _ => (place, Action::Move(Some(list.parse().unwrap()), position)),
+        _ => (
+            place,
+            Action::Move {
+                list: Some(list.parse().unwrap()),
+                position,
+            },
+        ),
     };
-    WriteStep::new(path.parse().unwrap(), action)
+    step(path, action)
 }
 
 /// The parts of a document with plain keys, and their paths.
@@ -235,19 +250,26 @@ fn places(json: &Json) -> Vec<(String, &Json)> {
     places
 }
 
+/// Whether the innermost list item on the path has a value beside the one at the path.
+fn has_other_value(json: &Json, path: &str) -> bool {
+    let start = path.rfind('#').unwrap();
+    let item = &path[..start + path[start..].find('.').unwrap()];
+    let is_value = |part: &Json| !(part.is_null() || part.is_array() || part.is_object());
+    let others = places(json)
+        .into_iter()
+        .filter(|(other, part)| other != path && is_value(part));
+    others.into_iter().any(|(other, _)| other.starts_with(item))
+}
+
 fn pointer(path: &str) -> String {
     path["doc".len()..].replace('#', "").replace('.', "/")
 }
 
-/// The identity, position and content of each bag node. A typed writer may add the mark `_numbers` to a list that it passes.
+/// The identity, position and content of each bag node.
 fn nodes(bag: &dhlrs_bag::Bag) -> Vec<String> {
     let nodes = bag.root().walk().map(|visited| visited.node);
     let described = nodes.map(|node| {
-        let attributes = Vec::from_iter(
-            node.attributes()
-                .iter()
-                .filter(|(name, _)| name.as_str() != "_numbers"),
-        );
+        let attributes = node.attributes();
         format!(
             "{:?} {} {:?} {attributes:?}",
             node.id(),

@@ -216,7 +216,7 @@ impl AccessFile {
                     )))
                 })?;
             }
-            Ok((found, text, (result, after != before)))
+            Ok::<_, Refusal>((found, text, (result, after != before)))
         });
         let (found, edited, outcome) = editing
             .await

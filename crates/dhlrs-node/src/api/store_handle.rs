@@ -172,7 +172,6 @@ impl StoreHandle {
     /// ```
     pub fn remove(&self, path: impl IntoPath) -> WriteBuilder {
         self.edit(path, |path| Edit::Remove { path })
-            .keeping_lists()
     }
 
     /// Changes the label of a bag node.

@@ -2,20 +2,18 @@
 
 pub(crate) mod append;
 mod envelope;
-mod part;
-mod queued;
+pub(crate) mod rewrite;
 pub(crate) mod stamp;
 
 use std::time::Duration;
 
+use dhlrs_bag::document::Action;
 use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
-    Value, marks,
+    Value,
 };
-use dhlrs_json::document::{
-    Action, Base, Document, Placement, PlanError, PlannedWrite, WriteOptions, position_at,
-};
-use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
+use dhlrs_json::document::Steps;
+use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
     Extra, Incarnation, KeySeries, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl,
     WriteOutcome,
@@ -26,9 +24,9 @@ use serde::de::DeserializeOwned;
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
+use crate::api::typed::update::TypedBase;
 use crate::error::Error;
-pub(crate) use envelope::{Envelope, TYPED};
-pub(crate) use part::Part;
+pub(crate) use envelope::Envelope;
 
 macro_rules! write_builder {
     ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? }) => {
@@ -59,7 +57,6 @@ macro_rules! write_builder {
             pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 let RevisionFrom { incarnation, number } = revision.into();
                 self.envelope.precondition = Some(Precondition::Revision(number));
-                self.envelope.has_revision = true;
                 self.envelope.write.incarnation = incarnation;
                 self
             }
@@ -125,6 +122,7 @@ write_builder! {
         overwrite: bool,
         keep_branch: bool,
         action: Option<Action>,
+        base: Option<TypedBase>,
     }
 }
 
@@ -143,6 +141,7 @@ impl SetBuilder {
             overwrite: false,
             keep_branch: false,
             action: None,
+            base: None,
         }
     }
 
@@ -152,7 +151,7 @@ impl SetBuilder {
         self
     }
 
-    /// Sets the position of a new bag node. An existing bag node keeps its position.
+    /// Sets the position of the bag node among its siblings. An existing bag node moves there.
     pub fn position(mut self, position: Position) -> Self {
         self.position = Some(position);
         self
@@ -206,30 +205,28 @@ impl SetBuilder {
     /// Other changes since then stay. The write is refused as `PreconditionFailed` if the bag node is gone, or if a changed
     /// field has got a third value. The items of a list are matched by their `id`; any other list counts as one field.
     pub fn base<T: Serialize + DeserializeOwned>(mut self, base: &T) -> Self {
-        match (self.action.take(), Base::from_type(base)) {
-            (Some(Action::Set(document, _)), Ok(base)) => {
-                self.action = Some(Action::Save(document, base))
-            }
-            (_, Err(error)) => self.path = Err(error.into()),
-            _ => {
-                let refusal = Refusal::new(RefusalKind::Invalid, "`base` requires `set_from`");
-                self.path = self.path.and(Err(refusal.into()));
-            }
+        match TypedBase::new(base) {
+            Ok(base) => self.base = Some(base),
+            Err(error) => self.path = Err(error),
         }
         self
     }
 
-    /// In a replicated store, gives the records of a new list unique labels instead of 0, 1, 2 … If two replicas each write
-    /// a first list, the result then has the records of both.
-    pub fn unique_labels(mut self) -> Self {
-        self.envelope.options.unique_labels = true;
+    /// Has no effect: two replicas that each write a first list always keep their different records apart.
+    pub fn unique_labels(self) -> Self {
         self
     }
 
-    /// Makes this a planned write. The builder's options are applied to the action.
-    pub(crate) fn planned(mut self, action: Action, options: WriteOptions) -> Self {
+    /// Lets a document that is too large for one transaction be written in several.
+    #[doc(hidden)]
+    pub fn parts(mut self, may_split: bool) -> Self {
+        self.envelope.may_split = may_split;
+        self
+    }
+
+    /// Makes this a step of a document write. The builder's options are applied to the action.
+    pub(crate) fn with_action(mut self, action: Action) -> Self {
         self.action = Some(action);
-        self.envelope.options = options;
         self
     }
 
@@ -249,85 +246,54 @@ impl SetBuilder {
             overwrite,
             keep_branch,
             action,
+            base,
         } = self;
         let path = path?;
-        let guard = match keep_branch {
-            true => no_child(&path)?,
-            false => None,
-        };
-        let guarded = guard.map(|guard| (guard, path.clone()));
-        if action.is_none() {
-            envelope.dots = dhlrs_json::dots_note(&path).map(Box::new);
+        if let Some(base) = base {
+            return match action {
+                Some(Action::Set(value, _)) if attributes.is_none() => {
+                    Box::pin(base.save(envelope, &path, &value)).await
+                }
+                _ => Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "`base` requires `set_from`, and cannot replace attributes",
+                )
+                .into()),
+            };
         }
-        let part = match action {
+        let guard = keep_branch.then(|| Edit::document(path.clone(), Action::RequireNoChildren));
+        envelope.dots = dhlrs_json::dots_note(&path).map(Box::new);
+        let edit = match action {
             None => Edit::Set {
                 path,
                 content,
                 attributes,
                 position,
                 overwrite,
-            }
-            .into(),
-            Some(Action::Save(..)) if attributes.is_some() => {
-                return Err(Refusal::new(
-                    RefusalKind::Invalid,
-                    "a write that uses `base` cannot replace attributes",
-                )
-                .into());
-            }
+            },
             Some(mut action) => {
-                if let Action::Set(_, placement) | Action::Insert(_, _, placement) = &mut action {
-                    *placement = Placement {
-                        attributes,
-                        position,
-                        overwrite,
-                        ..*placement
-                    };
+                if let Action::Set(_, placement) | Action::Insert { placement, .. } = &mut action {
+                    placement.attributes = attributes;
+                    placement.position = position;
+                    placement.overwrite = overwrite;
                 }
                 match action {
                     // The builder has the path of the new child.
-                    Action::Insert(..) => {
-                        Part::step(path.parent().unwrap_or_default().into_owned(), action)
+                    Action::Insert { .. } => {
+                        Edit::document(path.parent().unwrap_or_default().into_owned(), action)
                     }
-                    _ => Part::step(path, action),
+                    _ => Edit::document(path, action),
                 }
             }
         };
-        let Some((guard, path)) = guarded else {
-            return envelope.send(vec![part], true).await;
-        };
-        let mut edits = vec![Part::Edit(guard), part];
-        envelope.condition(&mut edits[1..]);
-        let written = envelope.send(edits, true).await;
-        written.map_err(|error| without_guard(error, &path))
+        let mut edits = vec![GuardedEdit::from(edit)];
+        envelope.condition(&mut edits);
+        edits.splice(..0, guard.map(GuardedEdit::from));
+        envelope
+            .send(edits, true)
+            .await
+            .map_err(Error::without_edit)
     }
-}
-
-/// A no-op edit that is refused if the bag node has a child. The store validates it atomically
-/// with the write that follows. `None` if no check is needed: the root accepts no value, and
-/// neither an attribute nor a bag node at the path limits can have children.
-fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError> {
-    if path.is_root() || path.query().is_some() || path.depth() >= DEPTH_MAX {
-        return Ok(None);
-    }
-    let child = match format!("{path}.#0").parse() {
-        Ok(child) => child,
-        // The shortest label is shorter than `#0`.
-        Err(error) if path.as_str().len() + ".a".len() <= PATH_BYTES_MAX => return Err(error),
-        Err(_) => return Ok(None),
-    };
-    Ok(Some(GuardedEdit {
-        edit: Edit::Remove { path: child },
-        precondition: Some(Precondition::Missing),
-    }))
-}
-
-/// Reports a refused write as if it had been sent alone, and translates a failure of the added precondition.
-fn without_guard(mut error: Error, path: &Path<'_>) -> Error {
-    if error.take_edit() == Some(0) && error.is_refusal(RefusalKind::PreconditionFailed) {
-        return Refusal::bag_with_nodes(path).into();
-    }
-    error
 }
 
 write_builder! {
@@ -366,32 +332,13 @@ impl MoveBuilder {
             to,
             position,
         } = self;
-        let path = path?;
-        let to = to?;
         let edit = Edit::Move {
-            path: path.clone(),
-            to: to.clone(),
-            position: position.clone(),
+            path: path?,
+            to: to?,
+            position,
         };
-        let action = match to.last() {
-            Some(Step::Index(index)) if position.is_none() && to.query().is_none() => Some(
-                Action::Move(to.parent().map(Path::into_owned), position_at(index)),
-            ),
-            _ => {
-                (may_be_numbered(&path) || may_be_numbered(&to)).then(|| Action::Edit(edit.clone()))
-            }
-        };
-        let part = action.map_or_else(|| edit.into(), |action| Part::step(path, action));
-        envelope.send(vec![part], true).await
+        envelope.send(vec![edit.into()], true).await
     }
-}
-
-/// Whether the path may refer to an item of a bag that is a list only by its labels 0, 1, 2 …
-fn may_be_numbered(path: &Path<'_>) -> bool {
-    path.query().is_none()
-        && path
-            .last()
-            .is_some_and(|step| step.label().is_none_or(marks::is_number))
 }
 
 write_builder! {
@@ -462,31 +409,21 @@ impl ResolverBuilder {
 write_builder! {
     /// A write that has no specialised builder. A precondition applies to each of its edits.
     WriteBuilder {
-        edits: Result<Vec<Part>, Error>,
+        edits: Result<Vec<GuardedEdit>, Error>,
         atomic: bool,
+        settlement: Option<(Path<'static>, bool)>,
     }
 }
 
 impl StoreHandle {
-    /// Sets several documents in one transaction.
+    /// Writes the steps as one transaction. With `may_split`, a single large `set` may take several.
     #[doc(hidden)]
-    pub fn set_documents(
-        &self,
-        documents: impl Iterator<Item = (Path<'static>, Document)>,
-    ) -> WriteBuilder {
-        let mut builder = WriteBuilder::new(self.clone(), Ok(Vec::new()), true);
-        builder.envelope.options = WriteOptions::default();
-        documents.fold(builder, |builder, (path, document)| {
-            builder.step(path, Action::set(document))
-        })
-    }
-
-    /// Builds the write of a plan, for a caller that has a driver of its own.
-    #[doc(hidden)]
-    pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {
-        let mut builder = WriteBuilder::new(self.clone(), Ok(write.edits), !write.is_batch);
-        builder.envelope.write.extras = write.extras;
-
+    pub fn write_steps(&self, steps: Steps, may_split: bool) -> WriteBuilder {
+        let dots = steps.dots_note();
+        let mut builder = WriteBuilder::new(self.clone(), Ok(steps.edits), true);
+        builder.envelope.write.extras = steps.guards;
+        builder.envelope.dots = dots.map(Box::new);
+        builder.envelope.may_split = may_split;
         builder
     }
 }
@@ -499,8 +436,9 @@ impl WriteBuilder {
     ) -> Self {
         Self {
             envelope: Envelope::new(handle),
-            edits: edits.map(|edits| edits.into_iter().map(Part::Edit).collect()),
+            edits,
             atomic,
+            settlement: None,
         }
     }
 
@@ -522,13 +460,7 @@ impl WriteBuilder {
     /// Writes a value of a serde type after the earlier edits; see [`StoreHandle::set_from`].
     pub fn set_from<T: Serialize + ?Sized>(mut self, path: impl IntoPath, value: &T) -> Self {
         self.edits = self.edits.and_then(|mut edits| {
-            let path = path.into_path()?;
-            edits.push(if self.atomic {
-                let document = Document::from_type(value).map_err(|error| error.below(&path))?;
-                Part::step(path, Action::set(document))
-            } else {
-                Edit::set_from(path, value)?.into()
-            });
+            edits.push(Edit::set_from(path.into_path()?, value)?.into());
             Ok(edits)
         });
         self
@@ -615,10 +547,16 @@ impl WriteBuilder {
         self
     }
 
-    /// Like [`SetBuilder::unique_labels`], for each `set_from` of a transaction.
-    pub fn unique_labels(mut self) -> Self {
-        self.envelope.options.unique_labels = true;
+    /// Has no effect; see [`SetBuilder::unique_labels`].
+    pub fn unique_labels(self) -> Self {
         self
+    }
+
+    /// Makes the store apply the plain edits as they are: a number is a label, and the rules for lists do not apply. For
+    /// edits that were computed from a tree.
+    #[doc(hidden)]
+    pub fn literal(self) -> Self {
+        self.with_extra(Some(Extra::Literal))
     }
 
     /// Like [`SetBuilder::confirm`], for each edit that sets a value or attributes.
@@ -641,28 +579,9 @@ impl WriteBuilder {
         self
     }
 
-    /// Adds a step after the edits.
-    pub(crate) fn step(mut self, path: Path<'static>, action: Action) -> Self {
-        if let Ok(parts) = &mut self.edits {
-            parts.push(Part::step(path, action));
-        }
-        self
-    }
-
-    /// Marks removals for planning if they could turn a list into an object.
-    pub(crate) fn keeping_lists(mut self) -> Self {
-        for part in self.edits.iter_mut().flatten() {
-            if let Part::Edit(GuardedEdit {
-                edit: Edit::Remove { path },
-                precondition,
-            }) = part
-                && may_be_numbered(path)
-            {
-                let precondition = *precondition;
-                *part = Part::step(path.clone(), Action::Remove);
-                part.require(precondition);
-            }
-        }
+    /// Makes the write restore the removed record at `path`, or dismiss those at and below it.
+    pub(crate) fn settling(mut self, path: Path<'static>, restores: bool) -> Self {
+        self.settlement = Some((path, restores));
         self
     }
 
@@ -685,6 +604,17 @@ impl WriteBuilder {
     }
 
     async fn write(self) -> Result<WriteOutcome, Error> {
-        self.envelope.send(self.edits?, self.atomic).await
+        let edits = self.edits?;
+        match self.settlement {
+            None => self.envelope.send(edits, self.atomic).await,
+            Some((path, restores)) if edits.is_empty() => {
+                Box::pin(rewrite::settle(self.envelope, &path, restores)).await
+            }
+            Some(_) => Err(Refusal::new(
+                RefusalKind::Invalid,
+                "a restore or a dismissal takes no other edits",
+            )
+            .into()),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Keeps the order of writes to a store, although some of them read, or wait for room, before they are sent.
+//! Keeps the order of writes to a store, although some of them wait for room before they are sent.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,6 +1,6 @@
 //! The owned store kind: one process validates every write against the tree itself.
 
-use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot, marks};
+use dhlrs_bag::{Bag, Change, Edit, Op, Snapshot};
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, Intent, Note, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
@@ -18,66 +18,25 @@ use crate::write::size_limit::Room;
 struct OwnedTree<'a> {
     bag: &'a mut Bag,
     before: Option<Snapshot>,
-    skips_last: bool,
     expiring: Expiring<'a>,
 }
 
 impl<'a> OwnedTree<'a> {
     fn new(bag: &'a mut Bag, edits: Edits<'_>, expiring: Expiring<'a>) -> Self {
-        let skips_last = removes_absent_marks(bag, edits);
-        let parts = edits.len() - usize::from(skips_last) + Extra::ttls(edits.extras).count();
+        let parts = edits.len() + Extra::ttls(edits.extras).count();
         // A single edit is refused before anything is applied, so there is nothing to undo.
         let before = (edits.atomic && parts > 1).then(|| bag.snapshot());
         Self {
             bag,
             before,
-            skips_last,
             expiring,
         }
     }
 }
 
-/// Whether the edits set a bag node without attributes, and then remove attributes from it. The write of each object has this
-/// form. Without its second edit it needs no snapshot, and so copies no page of the tree.
-fn removes_absent_marks(bag: &Bag, edits: Edits<'_>) -> bool {
-    let [first, last] = edits.edits else {
-        return false;
-    };
-    let (
-        Edit::Set {
-            path,
-            content: Some(_),
-            attributes: None,
-            ..
-        },
-        Edit::SetAttributes {
-            path: marked,
-            attributes,
-        },
-    ) = (&first.edit, &last.edit)
-    else {
-        return false;
-    };
-    edits.atomic
-        && edits.len() == 2
-        && last.precondition.is_none()
-        && path == marked
-        && path.labels_only()
-        && path.query().is_none()
-        && attributes.iter().all(|(_, value)| value.is_null())
-        && marks::by_numbers(bag, path).is_none()
-        && bag
-            .stored_node(path)
-            .is_none_or(|node| node.attributes().is_empty())
-}
-
 impl Ground for OwnedTree<'_> {
     fn bag(&self) -> &Bag {
         self.bag
-    }
-
-    fn has_deadline(&self, id: NodeId) -> bool {
-        self.expiring.present.get(id).is_some()
     }
 
     fn adds_to_floats(&self) -> bool {
@@ -96,10 +55,6 @@ impl Ground for OwnedTree<'_> {
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal> {
         Ok(lost.apply(self.bag, ops, revision))
-    }
-
-    fn skips_last(&self) -> bool {
-        self.skips_last
     }
 
     fn take_back(&mut self) {

@@ -1,8 +1,9 @@
 //! Runs an intent through the steps of a write. The intent may come from a request, a trigger or the store's own rules.
 
-use dhlrs_bag::MsgId;
+use dhlrs_bag::{Edit, MsgId};
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_document::{Context, LabelSeed};
+use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
@@ -17,6 +18,7 @@ use crate::write::guard::Guards;
 use crate::write::idempotency::Keyed;
 use crate::write::intent::{Admission, admit, check_envelope, requires_sync, unknown_session};
 use crate::write::order::{Edits, Ordered};
+use crate::write::planning::Planned;
 use crate::write::size_limit::Room;
 
 impl Store {
@@ -146,6 +148,46 @@ impl Store {
         }
         let intent = rest.as_ref().unwrap_or(intent);
         self.guards().check(intent)?;
+        let planned = self.plan(now, intent)?;
+        let result = self.order(now, caller, &planned.intent, session);
+        let (mut ordered, decided) = result.map_err(|refusal| planned.renumber(refusal))?;
+        planned.finish(&mut ordered);
+        Ok((ordered, decided))
+    }
+
+    fn plan<'a>(&self, now: Time, intent: &'a Intent) -> Result<Planned<'a>, Refusal> {
+        let head = &self.state.head;
+        let has_ttl = |id| head.deadlines.get(id).is_some();
+        let is_drafted = |item: &dhlrs_path::Path<'_>| {
+            let mut changed = self
+                .draft_events()
+                .filter_map(|event| self.changed_path(event));
+            self.awaits_feed() && changed.any(|path| path.starts_with(item.as_str()))
+        };
+        let context = Context {
+            is_replica: self.kind.replica().is_some(),
+            is_batch: !intent.atomic,
+            is_literal: intent.origin() == WriteOrigin::Forward
+                || intent.extras.contains(&Extra::Literal),
+            confirms: intent.extras.contains(&Extra::Confirm),
+            seed: LabelSeed {
+                wall_ms: now.wall_ms,
+                process: self.state.config.node.as_str(),
+                write: intent.msg_id.session,
+            },
+            has_ttl: head.deadlines.was_used.then_some(&has_ttl),
+            is_drafted: &is_drafted,
+        };
+        Planned::new(head, intent, &context)
+    }
+
+    fn order(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        intent: &Intent,
+        session: Option<MsgId>,
+    ) -> Result<(Ordered, Decided), Refusal> {
         self.check_room(intent)?;
         let revision = self.state.head.next_revision();
         let mut room = Room::new(self.state.config.logged);
@@ -154,7 +196,11 @@ impl Store {
             let has_receipt = intent
                 .extras
                 .iter()
-                .any(|extra| matches!(extra, Extra::Once(_)));
+                .any(|extra| matches!(extra, Extra::Once(_)))
+                || intent
+                    .edits
+                    .iter()
+                    .any(|own| matches!(own.edit, Edit::Move { .. }));
             room.take_answer(intent.atomic && Edits::of(intent).len() == 1 && !has_receipt)?;
         }
         self.with_kind(|kind, cx| kind.order(cx, now, caller, intent, revision, room))
@@ -232,7 +278,7 @@ impl Store {
                 stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
                 cause: cause.clone(),
                 emitted: Vec::new(),
-                extras: Vec::new(),
+                extras: vec![Extra::Literal],
             };
             self.set_concluding(true);
             let result = self.execute(now, &caller, &intent, None);

@@ -3,7 +3,8 @@
 //! This step changes no state. It cannot fail, because the order step has made every decision. The module `commit`
 //! processes the result.
 
-use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
+use dhlrs_bag::document::Action;
+use dhlrs_bag::{Change, ChangeKind, Changes, Edit, GuardedEdit, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
 use dhlrs_trigger::Lost;
@@ -98,6 +99,7 @@ impl Judged {
             notes,
             is_drafted,
             parts,
+            subject,
             ..
         } = ordered;
         // Overlays exist in this process only, so an invalidation creates no revision and leaves no record.
@@ -107,11 +109,26 @@ impl Judged {
         } else {
             head.revision
         });
-        let keyed = keyed.map(|keyed| keyed.applied(head, intent, revision));
+        let keyed = keyed.map(|keyed| keyed.applied(head, subject.as_ref(), revision));
         let has_events = matches!(decided, Decided::Events { .. });
         let mut outcome = WriteOutcome::at(revision);
         outcome.changed = (!is_drafted).then_some(is_stored || has_events || !deadlines.is_empty());
-        outcome.receipt = keyed.as_ref().map(|keyed| keyed.write.receipt.to_string());
+        outcome.receipt = match (&keyed, &intent.edits[..]) {
+            (Some(keyed), _) => Some(keyed.write.receipt.to_string()),
+            // Only the store knows the label of a moved item.
+            (
+                None,
+                [
+                    GuardedEdit {
+                        edit: Edit::Document { action, .. },
+                        ..
+                    },
+                ],
+            ) if matches!(**action, Action::Move { .. }) => {
+                subject.and_then(|item| Some(item.last()?.label()?.to_owned()))
+            }
+            (None, _) => None,
+        };
         outcome.skipped = skipped;
         outcome.refusals = first_skipped;
         outcome.notes = notes;

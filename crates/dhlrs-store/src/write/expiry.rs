@@ -1,6 +1,6 @@
 //! The deadlines that a write sets and clears.
 
-use dhlrs_bag::{BagNode, Edit, NodeId, Tree};
+use dhlrs_bag::{BagNode, Edit, NodeId, Tree, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind, Ttl};
 
@@ -66,7 +66,10 @@ impl<'a> Expiring<'a> {
         tree: &Tree,
     ) -> Result<Vec<(NodeId, Option<Deadline>)>, Refusal> {
         for (path, ttl) in Extra::ttls(self.edits.extras) {
-            let node = tree.stored_node(path).ok_or_else(|| missing(path))?;
+            let placed = marks::by_numbers(tree, path);
+            let node = tree
+                .stored_node(placed.as_ref().unwrap_or(path))
+                .ok_or_else(|| missing(path))?;
             if node.parent().is_none() {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,

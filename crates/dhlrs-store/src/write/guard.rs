@@ -40,6 +40,7 @@ impl Guards<'_> {
                 )))
             }
             Extra::Confirm
+            | Extra::Literal
             | Extra::Add { .. }
             | Extra::Expire { .. }
             | Extra::Locked(_) | Extra::Settle { .. }

@@ -3,9 +3,9 @@
 
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_clock::Time;
+use dhlrs_path::Path;
 use dhlrs_wire::{
-    Answer, Extra, Intent, KeySeries, Once, Receipt, Refusal, RefusalKind, Reply, Revision,
-    WriteOutcome,
+    Answer, Extra, KeySeries, Once, Receipt, Refusal, RefusalKind, Reply, Revision, WriteOutcome,
 };
 
 use crate::durable::session::{KeyedWrite, StoredKey};
@@ -17,7 +17,6 @@ pub(crate) struct Keyed<'a> {
     once: &'a Once,
     /// `None`: the key has no series.
     series: Option<KeySeries>,
-    extras: &'a [Extra],
     wall_ms: u64,
 }
 
@@ -34,7 +33,6 @@ impl<'a> Keyed<'a> {
         Some(Self {
             once,
             series,
-            extras,
             wall_ms: now.wall_ms,
         })
     }
@@ -67,8 +65,14 @@ impl<'a> Keyed<'a> {
         Some(Ok(Reply::Written(outcome)))
     }
 
-    /// Returns the record of the key. `head` already includes the changes of the intent.
-    pub(crate) fn applied(self, head: &Head, intent: &Intent, revision: Revision) -> StoredKey {
+    /// Returns the record of the key. `head` already includes the changes of the intent. `subject` is the bag node of
+    /// the receipt.
+    pub(crate) fn applied(
+        self,
+        head: &Head,
+        subject: Option<&Path<'_>>,
+        revision: Revision,
+    ) -> StoredKey {
         let Once {
             key,
             request,
@@ -76,17 +80,8 @@ impl<'a> Keyed<'a> {
         } = *self.once;
         let receipt = match receipt {
             Receipt::Nothing => None,
-            Receipt::Label => intent
-                .edits
-                .last()
-                .and_then(|last| Some(last.edit.path().last()?.label()?.to_owned())),
-            Receipt::Sum => Extra::adds(self.extras).last().and_then(|(path, _)| {
-                let placed = dhlrs_bag::marks::by_numbers(&head.bag, path);
-                head.bag
-                    .node(placed.as_ref().unwrap_or(path))?
-                    .value()
-                    .map(value_to_json)
-            }),
+            Receipt::Label => subject.and_then(|item| Some(item.last()?.label()?.to_owned())),
+            Receipt::Sum => subject.and_then(|sum| head.bag.node(sum)?.value().map(value_to_json)),
         };
         let write = KeyedWrite {
             key,

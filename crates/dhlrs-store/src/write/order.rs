@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{
     Bag, Branch, Change, Edit, EditError, EditErrorKind, GuardedEdit, NodeId, Op, Precondition,
-    Value, marks,
+    Value,
 };
 use dhlrs_path::Path;
 use dhlrs_policy::{PolicyError, PolicyErrorKind};
@@ -19,7 +19,7 @@ use dhlrs_wire::{
 };
 
 use crate::durable::deadline::Deadline;
-use crate::write::notes::EditReview;
+use crate::write::notes::dotted_label;
 use crate::write::size_limit::Room;
 
 /// The maximum number of bytes that one more id adds to an encoded list.
@@ -48,6 +48,8 @@ pub(crate) struct Ordered {
     pub(crate) is_drafted: bool,
     /// The number of edits and counter additions of the intent.
     pub(crate) parts: usize,
+    /// The inserted or moved item, or the number of the last add.
+    pub(crate) subject: Option<Path<'static>>,
 }
 
 /// The edits of an intent, and the counter additions that follow them.
@@ -102,20 +104,12 @@ enum Part<'a> {
 
 impl<'a> Part<'a> {
     /// Returns the edit to validate. An addition becomes a set operation that writes the sum.
-    fn edit(self, ground: &impl Ground, atomic: bool) -> Result<Cow<'a, GuardedEdit>, Refusal> {
+    fn edit(self, ground: &impl Ground) -> Result<Cow<'a, GuardedEdit>, Refusal> {
         let bag = ground.bag();
         let (path, amount) = match self {
-            // Batches come from forwards and imports, whose path steps are literal labels.
-            Self::Edit(edit) if !atomic => return Ok(Cow::Borrowed(edit)),
-            Self::Edit(edit) => {
-                return Ok(
-                    marks::edit_by_numbers(bag, edit).map_or(Cow::Borrowed(edit), Cow::Owned)
-                );
-            }
+            Self::Edit(edit) => return Ok(Cow::Borrowed(edit)),
             Self::Add(path, amount) => (path, amount),
         };
-        let placed = marks::by_numbers(bag, path);
-        let path = placed.as_ref().unwrap_or(path);
         let refuse = |why: &dyn std::fmt::Display| {
             let name = if path.is_root() {
                 "the root"
@@ -269,11 +263,6 @@ pub(crate) trait Ground {
     /// Returns the tree after the edits so far.
     fn bag(&self) -> &Bag;
 
-    /// Whether the bag node has a TTL.
-    fn has_deadline(&self, _id: NodeId) -> bool {
-        false
-    }
-
     /// Whether an add accepts a float. Replicas add in different orders, and would round differently.
     fn adds_to_floats(&self) -> bool {
         false
@@ -292,11 +281,6 @@ pub(crate) trait Ground {
         revision: u64,
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal>;
-
-    /// Whether the last edit is known to change nothing, and is left out.
-    fn skips_last(&self) -> bool {
-        false
-    }
 
     /// Undoes all edits.
     fn take_back(&mut self);
@@ -323,16 +307,10 @@ pub(crate) fn order(
         parts,
         ..Ordered::default()
     };
-    let needed = parts - usize::from(ground.skips_last());
-    for (place, part) in edits.parts().enumerate().take(needed) {
-        let taken = part.edit(ground, atomic).and_then(|edit| {
+    for (place, part) in edits.parts().enumerate() {
+        let taken = part.edit(ground).and_then(|edit| {
             let bound = Bound { bindings, own };
-            let (mut ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
-            if atomic {
-                marks::keep_numbers(ground.bag(), &mut ops, |list| {
-                    edits.is_update_of(&list.path())
-                });
-            }
+            let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
             ordered.make_room(&mut room, ground, bound, &edit.edit, &ops)?;
             let mut stands = Stands {
                 adds: None,
@@ -346,17 +324,8 @@ pub(crate) fn order(
             }
             let mut notes = Vec::new();
             if edits.origin == WriteOrigin::Caller {
-                let review = EditReview {
-                    ground: &*ground,
-                    edits,
-                    guarded: &edit,
-                };
-                notes = review.notes(&ops);
+                notes.extend(dotted_label(ground.bag(), &edit, &ops));
                 notes.extend(side_effect);
-                notes.extend(review.number_note(match part {
-                    Part::Edit(given) => given,
-                    Part::Add(..) => &edit,
-                }));
             }
             let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
             Note::merge(&mut ordered.notes, notes);

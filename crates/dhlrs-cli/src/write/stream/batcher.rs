@@ -10,8 +10,6 @@ use dhlrs_wire::EXTRAS_MAX;
 use crate::values::target::PathTarget;
 
 const BATCH_LINES_MAX: usize = 1_000;
-/// A document needs several edits, and each one that reads is compared with the edits before it.
-const DOCUMENT_LINES_MAX: usize = 250;
 /// The maximum number of lines with a TTL per batch. A write carries at most `EXTRAS_MAX` options, and each TTL counts
 /// as one. Some options are reserved for `--confirm` and `--if-locked`.
 const EXPIRING_LINES_MAX: usize = EXTRAS_MAX - 6;
@@ -44,12 +42,10 @@ enum PathUse {
 }
 
 impl Gathering {
-    pub(super) fn new(expires: bool, has_documents: bool) -> Self {
+    pub(super) fn new(expires: bool) -> Self {
         Self {
             lines_max: if expires {
                 EXPIRING_LINES_MAX
-            } else if has_documents {
-                DOCUMENT_LINES_MAX
             } else {
                 BATCH_LINES_MAX
             },

@@ -10,12 +10,12 @@ use std::time::Instant;
 use dhlrs::Error;
 use dhlrs::builders::WriteBuilder;
 use dhlrs_bag::Edit;
-use dhlrs_json::document::Document;
+use dhlrs_json::document::{Action, Document};
 use dhlrs_wire::{FIRST_SKIPPED_MAX, RefusalKind, WriteOutcome};
 use futures_util::FutureExt;
 
 use super::batcher::{Gathering, Line};
-use super::documents::has_documents;
+use super::has_documents;
 use super::lines::{self, Lines, NextLine};
 use super::outage::{RETRY_PAUSE, is_away, is_near};
 use super::report::Report;
@@ -43,7 +43,7 @@ pub(super) async fn set_batches(
         report,
         input: Lines::new(),
         at_end: false,
-        next: Gathering::new(args.ttl.is_some(), has_documents(args)),
+        next: Gathering::new(args.ttl.is_some()),
         small_batches: 0,
     };
     while let Some(batch) = batches.next_batch().await
@@ -258,18 +258,14 @@ fn transaction(
     lines: &[Line],
 ) -> WriteBuilder {
     let store = client.store(store);
-    let values = lines
-        .iter()
-        .map(|line| (line.target.path.clone(), line.value.clone()));
-    let write = if has_documents(args) {
-        store.set_documents(values)
-    } else {
-        store.transaction(
-            values
-                .map(|(path, value)| Edit::set(path, value.into_value().unwrap_or_default()).into())
-                .collect(),
-        )
-    };
+    let edits = lines.iter().map(|line| {
+        let (path, value) = (line.target.path.clone(), line.value.clone());
+        if has_documents(args) {
+            return Edit::document(path, Action::set(value)).into();
+        }
+        Edit::set(path, value.into_value().unwrap_or_default()).into()
+    });
+    let write = store.transaction(edits.collect());
     let mut write = write.timeout(client.timeout());
     if let Some(ttl) = args.time_to_live() {
         for line in lines {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
-use dhlrs_json::document::check_items;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Revision};
 use futures_util::future::BoxFuture;
@@ -166,7 +165,6 @@ impl AttachBuilder<'_> {
             let path = path.clone();
             Edit::SetAttributes { path, attributes }.into()
         });
-        check_items::<Error>(&self.handle.documents(self.patience.limit()), &path).await?;
         let mut write = self.handle.transaction(edits.into());
         if let Some(reason) = self.reason.take() {
             write = write.reason(reason);

@@ -1,7 +1,6 @@
 //! The merge policies of a replicated store, and its conflicts.
 
 use dhlrs_bag::{Attributes, Name, Value};
-use dhlrs_json::document::Action;
 pub use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
@@ -51,17 +50,17 @@ impl StoreHandle {
     /// conflict on all replicas. It is refused as `Exists` if the path is in use again, and as `Missing` if there is no such
     /// conflict, or if the list or record around the path is gone.
     pub fn restore_record(&self, path: impl IntoPath) -> WriteBuilder {
-        self.settle(path, Action::Restore)
+        self.settle(path, true)
     }
 
     /// Closes the conflicts of the removed records at and below a path on all replicas. The records stay removed.
     pub fn dismiss_records(&self, path: impl IntoPath) -> WriteBuilder {
-        self.settle(path, Action::Dismiss)
+        self.settle(path, false)
     }
 
-    fn settle(&self, path: impl IntoPath, action: Action) -> WriteBuilder {
+    fn settle(&self, path: impl IntoPath, restores: bool) -> WriteBuilder {
         match path.into_path() {
-            Ok(path) => self.transaction(Vec::new()).step(path, action),
+            Ok(path) => self.transaction(Vec::new()).settling(path, restores),
             Err(error) => WriteBuilder::new(self.clone(), Err(error.into()), true),
         }
     }

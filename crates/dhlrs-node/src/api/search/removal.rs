@@ -85,7 +85,6 @@ impl SearchBuilder {
         let mut write = self
             .handle
             .transaction(removals.collect())
-            .keeping_lists()
             .timeout(self.timeout);
         if let Some(reason) = reason {
             write = write.reason(reason);

@@ -3,9 +3,10 @@
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use dhlrs_bag::document::{Action, Document, Placement};
 use dhlrs_bag::marks;
 use dhlrs_bag::{Attributes, Bag, Content, Edit, TypedError, Value};
-use dhlrs_json::document::{Action, Document, WriteOptions};
+use dhlrs_document::StoredCopy;
 use dhlrs_path::{ParsePathError, Path, Query};
 use dhlrs_wire::{Revision, View};
 use futures_util::future::BoxFuture;
@@ -16,15 +17,14 @@ use crate::api::conversions::IntoPath;
 use crate::api::read::ReadBuilder;
 use crate::api::read::rows::RowStream;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::write::{SetBuilder, TYPED};
+use crate::api::write::SetBuilder;
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
     /// Replaces the content of a bag node with a value of a serde type. It accepts the options of [`set`](Self::set).
     /// [`Content::from_type`] lists the form of each type in the tree.
     ///
-    /// A `None` preserves an attachment at that path. In a replica, the items of a list keep their labels, and new ones get
-    /// unique labels. For these cases, the call reads the old value first.
+    /// A field or an item that stays keeps its label, attributes and TTL, and a `None` keeps the attachment at its path.
     ///
     /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value cannot be represented as a tree.
     ///
@@ -46,19 +46,14 @@ impl StoreHandle {
             ))
         };
         match path.and_then(document) {
-            Ok((document, path)) => self.set_document(path, Action::set(document), TYPED),
+            Ok((document, path)) => self.set_document(path, typed_set(document)),
             Err(error) => SetBuilder::new(self.clone(), Err(error), None),
         }
     }
 
     #[doc(hidden)]
-    pub fn set_document(
-        &self,
-        path: Path<'static>,
-        action: Action,
-        options: WriteOptions,
-    ) -> SetBuilder {
-        SetBuilder::new(self.clone(), Ok(path), None).planned(action, options)
+    pub fn set_document(&self, path: Path<'static>, action: Action) -> SetBuilder {
+        SetBuilder::new(self.clone(), Ok(path), None).with_action(action)
     }
 
     /// Reads a bag node and everything below it as a value of a serde type. With `path?a`, reads an attribute. Returns
@@ -93,6 +88,14 @@ impl StoreHandle {
             None => read,
         }
     }
+}
+
+pub(crate) fn typed_set(document: Document) -> Action {
+    let placement = Placement {
+        is_typed: true,
+        ..Placement::default()
+    };
+    Action::Set(document, placement)
 }
 
 impl RowStream {
@@ -187,6 +190,14 @@ impl Found {
             attributes: top.attributes,
             revision,
         })
+    }
+
+    pub(crate) fn copy(&self) -> Result<StoredCopy, Error> {
+        Ok(StoredCopy::new(
+            self.path.clone(),
+            self.content.clone(),
+            self.attributes.clone(),
+        )?)
     }
 
     pub(crate) fn to_type<T: DeserializeOwned>(&self) -> Result<Option<T>, Error> {

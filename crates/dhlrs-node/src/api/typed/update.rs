@@ -1,25 +1,25 @@
 //! Read-modify-write updates by compare-and-swap, retried after conflicts.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::Value;
-use dhlrs_json::document::{Action, Basis, Document, Old};
+use dhlrs_bag::Edit;
+use dhlrs_bag::document::Document;
+use dhlrs_document::Basis;
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::RefusalKind;
+use dhlrs_wire::{Extra, Refusal, RefusalKind, View, WriteOutcome};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::Instant;
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::typed::structs::Found;
+use crate::api::typed::structs::{Found, typed_set};
+use crate::api::write::Envelope;
+use crate::api::write::rewrite::Rewrite;
 use crate::error::Error;
 
-/// The default time in ms for which an update retries after conflicts.
-pub const UPDATE_RETRY_MS: u64 = 60_000;
+pub use crate::api::write::rewrite::UPDATE_RETRY_MS;
 
 impl StoreHandle {
     /// Updates a value of a serde type by compare-and-swap, so that it overwrites no other caller's write.
@@ -112,62 +112,37 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
     fn into_future(mut self) -> Self::IntoFuture {
         Box::pin(async move {
             let path = self.path?;
-            let began = Instant::now();
-            let address = format!("{}/{path}", self.handle.address);
-            let turn = self.handle.shared.updates.wait(address, self.timeout);
-            let turn = tokio::time::timeout(self.retry_for, turn).await;
-            let mut refused = None;
-            loop {
-                let rows = self.handle.read_whole(&path, self.timeout).await?;
-                let found = Found::from_rows(rows, &path).await?;
-                if let Ok(turn) = &turn {
-                    turn.note_progress();
-                }
-                // If the store has not changed since the refused attempt, the cause was not a
-                // conflict.
-                if let Some((_, error)) = refused.take_if(|(at, _)| *at == found.revision) {
-                    return Err(error);
-                }
+            let mut envelope = Envelope::new(self.handle);
+            envelope.timeout = self.timeout;
+            envelope.write.reason = self.reason;
+            envelope.write.extras = self.holders.into_iter().map(Extra::Locked).collect();
+            let rewrite = Rewrite {
+                envelope,
+                path: &path,
+                view: View::Resolve,
+                retry_for: self.retry_for,
+            };
+            let mut last = None;
+            let written = rewrite.run(|found, seed| {
                 let old = found.to_type::<T>()?;
-                let basis = old.as_ref().map(|old| basis_of(&found, old)).transpose()?;
-                let Some(new) = (self.change)(old) else {
+                let basis = old.as_ref().map(|old| basis_of(found, old)).transpose()?;
+                last = (self.change)(old);
+                let Some(new) = &last else {
                     return Ok(None);
                 };
-                let document =
-                    Document::from_type(&new).map_err(|error| error.below(&found.path))?;
-                if basis.as_ref().is_some_and(|basis| basis.seen == document) {
-                    return Ok(Some(new));
-                }
-                let basis = basis.filter(|_| found.path.query().is_none()).map(Arc::new);
-                let write = self
-                    .handle
-                    .transaction(Vec::new())
-                    .step(found.path.clone(), Action::Update(document, basis))
-                    .timeout(self.timeout);
-                let mut write = match found.content {
-                    Some(_) => write.guard(&found.path, found.revision),
-                    None => write.if_missing(),
-                };
-                if let Some(reason) = &self.reason {
-                    write = write.reason(reason);
-                }
-                for holder in &self.holders {
-                    write = write.if_locked(holder);
-                }
-                match write.await {
-                    Ok(_) => return Ok(Some(new)),
-                    Err(error) if is_conflict(&error) && began.elapsed() < self.retry_for => {
-                        // A write under a lost lock is refused with the same error kind as a conflict.
-                        for holder in &self.holders {
-                            if let Ok(None) = self.handle.get(holder).timeout(self.timeout).await {
-                                return Err(error);
-                            }
-                        }
-                        refused = Some((found.revision, error));
+                let new = Document::from_type(new).map_err(|error| error.below(&found.path))?;
+                Ok(match basis {
+                    Some(basis) if *basis.seen() == new => None,
+                    Some(basis) if found.path.query().is_none() => {
+                        Some(basis.difference(&new, seed)?)
                     }
-                    Err(error) => return Err(error),
-                }
-            }
+                    _ => Some(vec![
+                        Edit::document(found.path.clone(), typed_set(new)).into(),
+                    ]),
+                })
+            });
+            written.await?;
+            Ok(last)
         })
     }
 }
@@ -181,12 +156,52 @@ impl<T> fmt::Debug for UpdateBuilder<'_, T> {
     }
 }
 
-fn basis_of<T: Serialize + DeserializeOwned>(found: &Found, value: &T) -> Result<Basis, Error> {
-    let content = found.content.clone().unwrap_or(Value::Null.into());
-    let old = Old::with(found.path.clone(), content, found.attributes.clone(), None)?;
-    Ok(Basis::new(old, value).map_err(|error| error.below(&found.path))?)
+/// The value that a form has read. Only its type can tell which stored fields the form has seen.
+#[derive(Debug)]
+pub(crate) struct TypedBase {
+    document: Document,
+    /// Reads stored content as the form's type. `None`: the bag node is missing or null.
+    read: fn(&Found) -> Result<Option<Basis>, Error>,
 }
 
-fn is_conflict(error: &Error) -> bool {
-    error.refusal() == Some(RefusalKind::PreconditionFailed)
+impl TypedBase {
+    pub(crate) fn new<T: Serialize + DeserializeOwned>(base: &T) -> Result<Self, Error> {
+        Ok(Self {
+            document: Document::from_type(base)?,
+            read: |found| {
+                found
+                    .to_type::<T>()?
+                    .map(|old| basis_of(found, &old))
+                    .transpose()
+            },
+        })
+    }
+
+    /// Writes the changes that lead from the base to `value`, and keeps all others.
+    pub(crate) async fn save(
+        self,
+        envelope: Envelope,
+        path: &Path<'static>,
+        value: &Document,
+    ) -> Result<WriteOutcome, Error> {
+        if path.query().is_some() {
+            let message = "a write with `base` needs the path of a bag node, not of an attribute";
+            return Err(Refusal::new(RefusalKind::Invalid, message).into());
+        }
+        let written = Rewrite::new(envelope, path, View::Stored).run(|found, seed| {
+            let removed = || {
+                let message = format!("`{path}` was removed since the base was read");
+                Refusal::new(RefusalKind::PreconditionFailed, message)
+            };
+            let basis = (self.read)(found)?.ok_or_else(removed)?;
+            Ok(Some(
+                basis.difference(&basis.merged(&self.document, value)?, seed)?,
+            ))
+        });
+        written.await?.ok_or_else(Error::unexpected)
+    }
+}
+
+fn basis_of<T: Serialize + DeserializeOwned>(found: &Found, value: &T) -> Result<Basis, Error> {
+    Ok(Basis::new(found.copy()?, value).map_err(|error| error.below(&found.path))?)
 }

@@ -4,8 +4,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 use std::time::UNIX_EPOCH;
 
-use dhlrs_bag::{Attributes, Content, Position, TypedError};
-use dhlrs_json::document::{Action, Document, NewItem, Placement, WriteOptions};
+use dhlrs_bag::document::{Action, Document, NewItem, Placement};
+use dhlrs_bag::{Attributes, Content, Label, Position, TypedError};
 use dhlrs_path::Path;
 use dhlrs_wire::{Revision, WriteOutcome};
 use futures_util::future::BoxFuture;
@@ -14,13 +14,12 @@ use uuid::{ContextV7, Timestamp, Uuid};
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
-use crate::api::write::{SetBuilder, TYPED};
+use crate::api::write::SetBuilder;
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
-    /// Adds a child at the end of a bag, and creates the bag if it is missing. The label is a UUID of version 7: it
-    /// sorts by time, and is unique among all nodes. So replicas that append concurrently keep all their children. To
-    /// preserve an existing list, the call reads the bag node first.
+    /// Adds a child at the end of a list or an object. A missing bag becomes a list. The label is a UUID of version 7,
+    /// which is unique among all nodes. So replicas that append concurrently keep all their children.
     ///
     /// ```
     #[doc = example_with_store!()]
@@ -30,7 +29,7 @@ impl StoreHandle {
     /// # Ok(()) }
     /// ```
     pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
-        self.append_with(path, Ok(NewItem::Content(content.into())), TYPED)
+        self.append_with(path, Ok(NewItem::Content(content.into())), true)
     }
 
     /// Like [`append`](Self::append), for a value of a serde type; see [`set_from`](Self::set_from).
@@ -42,39 +41,42 @@ impl StoreHandle {
         self.append_with(
             path,
             Document::from_type(value).map(NewItem::Document),
-            TYPED,
+            true,
         )
     }
 
     #[doc(hidden)]
     pub fn append_document(&self, path: impl IntoPath, document: Document) -> AppendBuilder {
-        self.append_with(
-            path,
-            Ok(NewItem::Document(document)),
-            WriteOptions::default(),
-        )
+        self.append_with(path, Ok(NewItem::Document(document)), false)
     }
 
     fn append_with(
         &self,
         path: impl IntoPath,
         item: Result<NewItem, TypedError>,
-        options: WriteOptions,
+        is_typed: bool,
     ) -> AppendBuilder {
-        let label = new_label();
+        let label = new_label().to_string();
         let path = path.into_path().map_err(Error::from).and_then(|bag| {
             if bag.query().is_some() {
                 let message = format!("{bag} selects attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
-            Ok(bag.child(&label.to_string())?)
+            Ok(bag.child(&label)?)
         });
         AppendBuilder {
             set: match item {
-                Ok(item) => SetBuilder::new(self.clone(), path.clone(), None).planned(
-                    Action::Insert(item, Some(label), Placement::default()),
-                    options,
-                ),
+                Ok(item) => {
+                    SetBuilder::new(self.clone(), path.clone(), None).with_action(Action::Insert {
+                        item,
+                        label: Label::new(&label).ok(),
+                        placement: Placement {
+                            is_typed,
+                            ..Placement::default()
+                        },
+                        shape: None,
+                    })
+                }
                 Err(error) => SetBuilder::new(
                     self.clone(),
                     path.clone().and_then(|path| Err(error.below(&path).into())),
@@ -127,14 +129,13 @@ impl AppendBuilder {
         self
     }
 
-    /// Makes a missing bag a list, instead of an object with generated keys. The write is refused if the bag node contains
-    /// anything other than a list.
+    /// Refuses the write if the bag node contains anything other than a list.
     pub fn to_list(mut self) -> Self {
         self.set.action = self.set.action.map(|action| action.into_shape(true, false));
         self
     }
 
-    /// Says that a missing bag is meant to become an object with generated keys, so that the append gets no note.
+    /// Makes a missing bag an object with generated keys, instead of a list.
     pub fn keyed(mut self) -> Self {
         self.set.action = self.set.action.map(|action| action.into_shape(false, true));
         self

@@ -6,36 +6,24 @@ use std::time::Duration;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, SubscriberId};
 use dhlrs_engine::Input;
 use dhlrs_engine::Write;
-use dhlrs_json::document::WriteOptions;
 use dhlrs_json::dots_note;
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, NoteKind, Reply, RevisionFrom, WriteOutcome};
+use dhlrs_wire::{Extra, Note, Refusal, RefusalKind, Reply, RevisionFrom, WriteOutcome};
+use tokio::sync::oneshot;
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::write::part::Parts;
-use crate::api::write::{Part, queued};
+use crate::api::write::rewrite::{can_plan_here, write_large};
 use crate::clock::ms;
 use crate::error::Error;
 use crate::mailbox::turns::Turn;
-
-/// The options of the writes of Rust values.
-pub(crate) const TYPED: WriteOptions = WriteOptions {
-    files: false,
-    parts: false,
-    confirm: false,
-    is_typed: true,
-    unique_labels: false,
-};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
     pub(super) handle: StoreHandle,
     pub(super) precondition: Option<Precondition>,
-    /// Whether the caller has used `if_revision`.
-    pub(super) has_revision: bool,
     /// The revision since which the bag nodes of all edits must be unchanged.
     pub(super) unchanged_since: Option<RevisionFrom>,
-    /// The edits that follow all others, and take no part in planning.
+    /// The edits that follow all others.
     pub(super) stamps: Vec<GuardedEdit>,
     pub(crate) write: Write,
     /// The subscribers that caused the write.
@@ -44,7 +32,8 @@ pub(crate) struct Envelope {
 
     /// The note on the path of a `set`. The edits of a transaction get none, because programs build their paths.
     pub(super) dots: Option<Box<Note>>,
-    pub(super) options: WriteOptions,
+    /// Whether a `set` that is too large for one transaction may be split into several.
+    pub(super) may_split: bool,
 }
 
 impl Envelope {
@@ -52,7 +41,6 @@ impl Envelope {
         Self {
             handle,
             precondition: None,
-            has_revision: false,
             unchanged_since: None,
 
             stamps: Vec::new(),
@@ -67,22 +55,22 @@ impl Envelope {
             cause: Vec::new(),
 
             dots: None,
-            options: TYPED,
+            may_split: false,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
         }
     }
 
     /// Adds the caller's preconditions to these edits only, not to later ones.
-    pub(super) fn condition(&mut self, edits: &mut [Part]) {
+    pub(super) fn condition(&mut self, edits: &mut [GuardedEdit]) {
         if let Some(precondition) = self.precondition.take() {
             for edit in &mut *edits {
-                edit.require(Some(precondition));
+                edit.precondition = Some(precondition);
             }
         }
         if let Some(revision) = self.unchanged_since.take() {
             let paths = edits
                 .iter()
-                .map(|edit| edit.path().without_query().into_owned());
+                .map(|edit| edit.edit.path().without_query().into_owned());
             self.write
                 .extras
                 .extend(paths.map(|path| Extra::Unchanged { path, revision }));
@@ -94,7 +82,7 @@ impl Envelope {
 
     pub(crate) async fn send(
         mut self,
-        mut edits: Vec<Part>,
+        mut edits: Vec<GuardedEdit>,
         atomic: bool,
     ) -> Result<WriteOutcome, Error> {
         if !atomic
@@ -102,7 +90,7 @@ impl Envelope {
             && Extra::adds(&self.write.extras).next().is_some()
         {
             let message = "a batch cannot skip an add whose condition fails: use a transaction";
-            return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
+            return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
         if self.precondition.is_some() || self.unchanged_since.is_some() {
             // An add cannot carry a precondition, so the precondition goes on an extra edit that keeps the value.
@@ -113,28 +101,56 @@ impl Envelope {
             }
         }
         self.condition(&mut edits);
-        let has_revision = self.has_revision;
-        let parts = Parts::of(edits);
         let added = Extra::adds(&self.write.extras).find_map(|(path, _)| dots_note(path));
         let dots = self.dots.take().map(|note| *note).or(added);
-        let handle = &self.handle;
-        let is_ready = matches!(parts, Parts::Edits(_)) && handle.shared.has_room();
-        let mut outcome = match (handle.shared.turns.take(&handle.address, is_ready), parts) {
-            (Some(turn), parts) => queued::send(self, parts, atomic, turn).await?,
-            (None, Parts::Edits(edits)) => self.send_now(edits, atomic, None).await?,
-            // A planned write always gets a turn.
-            (None, Parts::Steps(_)) => return Err(Error::unexpected()),
+        let large = match &edits[..] {
+            [step] if atomic && can_plan_here(step) => Some((self.clone(), step.clone())),
+            _ => None,
         };
-        // Plans, restores and the cluster's primitives put revisions on single edits, and mean only the bag.
-        outcome
-            .notes
-            .retain(|note| note.kind != NoteKind::FieldsUnchecked || has_revision);
+        let mut outcome = match (self.send_in_turn(edits, atomic).await, large) {
+            (Err(error), Some((envelope, step)))
+                if error.refusal() == Some(RefusalKind::TooLarge) =>
+            {
+                Box::pin(write_large(envelope, step)).await?
+            }
+            (written, _) => written?,
+        };
         Note::merge(&mut outcome.notes, dots);
         Ok(outcome)
     }
 
+    /// Sends the write after the earlier writes to its store, even if they wait for room in the driver's queue.
+    pub(super) async fn send_in_turn(
+        self,
+        edits: Vec<GuardedEdit>,
+        atomic: bool,
+    ) -> Result<WriteOutcome, Error> {
+        let shared = &self.handle.shared;
+        let Some(mut turn) = shared.turns.take(&self.handle.address, shared.has_room()) else {
+            return self.send_now(edits, atomic, None).await;
+        };
+        // A caller that stops polling its future must not block later writes. Sending fails if the caller is gone.
+        let (sender, answer) = oneshot::channel();
+        shared.runtime.clone().spawn(async move {
+            if tokio::time::timeout(self.timeout, turn.wait())
+                .await
+                .is_ok()
+            {
+                let _ = sender.send(self.send_now(edits, atomic, Some(turn)).await);
+                return;
+            }
+            let message =
+                "earlier writes to this store are still pending, so this write was not sent";
+            let _ = sender.send(Err(Refusal::new(RefusalKind::Timeout, message).into()));
+            turn.wait().await;
+        });
+        answer
+            .await
+            .unwrap_or_else(|_| Err(Error::closed().with_unknown_outcome()))
+    }
+
     /// The write's turn in the queue ends once the driver has received the write.
-    pub(super) async fn send_now(
+    async fn send_now(
         self,
         mut edits: Vec<GuardedEdit>,
         atomic: bool,
@@ -172,8 +188,8 @@ impl Envelope {
     }
 }
 
-fn keeping(path: Path<'static>) -> Part {
-    Part::from(Edit::Set {
+fn keeping(path: Path<'static>) -> GuardedEdit {
+    GuardedEdit::from(Edit::Set {
         path,
         content: None,
         attributes: None,

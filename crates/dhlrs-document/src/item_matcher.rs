@@ -2,30 +2,38 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::formats::value_to_json;
+use dhlrs_bag::document::Document;
 use dhlrs_bag::{Value, longest_rising};
 
-use super::{Document, files};
+use crate::digest::{Digest, digest, keyed_digest};
+use crate::files;
 
 /// The maximum number of unmatched old items that an edited item is compared with.
 const CANDIDATES_MAX: usize = 32;
 
-pub(super) type Digest = [u8; 32];
+#[derive(Default)]
+pub(crate) struct Pairing {
+    /// The index of the old item that each new item continues.
+    pub(crate) sources: Vec<Option<usize>>,
+    /// The old items whose match, or lack of one, is a guess.
+    pub(crate) guessed: BTreeSet<usize>,
+    /// Each unmatched old item whose position a new item has taken, with that new item. The two share no value.
+    pub(crate) in_place: Vec<(usize, usize)>,
+}
 
 /// Returns the index of the matching old item for each new item. Prefers an equal item, then an item with the same
 /// `id`, then the only item with the same file or text, then a similar item.
 #[must_use]
 pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
-    sources_and_guesses(old, new).0
+    pair(old, new).sources
 }
 
-/// Like [`sources`], and also returns the old items whose match, or lack of one, is a guess.
-pub(super) fn sources_and_guesses(
-    old: &[&Document],
-    new: &[Document],
-) -> (Vec<Option<usize>>, BTreeSet<usize>) {
+pub(crate) fn pair(old: &[&Document], new: &[Document]) -> Pairing {
     if old.is_empty() {
-        return (vec![None; new.len()], BTreeSet::new());
+        return Pairing {
+            sources: vec![None; new.len()],
+            ..Pairing::default()
+        };
     }
     let new = &Vec::from_iter(new)[..];
     let mut pairs = Pairs {
@@ -82,7 +90,7 @@ pub(super) fn sources_and_guesses(
             .copied()
             .filter(|from| changed.contains(&old_digests[*from])),
     );
-    pairs.join_similar(old, new);
+    let in_place = pairs.join_similar(old, new);
     let is_one_edit = (guessed.len(), unmatched, pairs.free.len()) == (1, 1, 0);
     if is_one_edit || unmatched == 0 && twins.is_empty() {
         guessed.clear();
@@ -90,7 +98,11 @@ pub(super) fn sources_and_guesses(
         guessed.extend(twins);
     }
     guessed.extend(doubtful.into_iter().map(|(from, _)| from));
-    (pairs.sources, guessed)
+    Pairing {
+        sources: pairs.sources,
+        guessed,
+        in_place,
+    }
 }
 
 struct Pairs {
@@ -120,11 +132,7 @@ impl Pairs {
     }
 
     /// Matches the remaining items as if they had no descriptions of files: a new item may have null for its file.
-    fn join_undescribed(
-        mut self,
-        old: &[&Document],
-        new: &[&Document],
-    ) -> (Vec<Option<usize>>, BTreeSet<usize>) {
+    fn join_undescribed(mut self, old: &[&Document], new: &[&Document]) -> Pairing {
         let mut old = Vec::from_iter(old.iter().map(|item| files::undescribed(item)));
         let mut new = Vec::from_iter(new.iter().map(|item| files::undescribed(item)));
         // Each matched pair gets a content of its own, and so stays between its neighbours.
@@ -134,7 +142,7 @@ impl Pairs {
                 old[from] = new[to].clone();
             }
         }
-        sources_and_guesses(&Vec::from_iter(&old), &new)
+        pair(&Vec::from_iter(&old), &new)
     }
 
     /// Matches items that share a feature which no other old item has, if neither has another such partner.
@@ -177,9 +185,13 @@ impl Pairs {
         }
     }
 
-    /// Matches edited items. An item matches if it lies between the same neighbours as before, and keeps either its
-    /// index or half of its fields.
-    fn join_similar(&mut self, old: &[&Document], new: &[&Document]) {
+    /// Matches edited items. An item matches if it lies between the same neighbours as before, and keeps either half of
+    /// its fields, or its index and one value. Returns the pairs that share only the index.
+    fn join_similar(&mut self, old: &[&Document], new: &[&Document]) -> Vec<(usize, usize)> {
+        let mut in_place = Vec::new();
+        if self.free.is_empty() {
+            return in_place;
+        }
         let old_fields =
             BTreeMap::from_iter(self.free.iter().map(|from| (*from, fields(old[*from]))));
         let joined = self
@@ -201,8 +213,12 @@ impl Pairs {
                     let shared: usize = ours.intersection(theirs).map(|(_, weight)| weight).sum();
                     let all: usize = theirs.iter().map(|(_, weight)| weight).sum();
                     let is_in_place = from == place && old_end - old_start == new_end - new_start;
-                    if is_in_place || shared > 0 && 2 * shared >= all {
+                    if shared > 0 && 2 * shared >= all
+                        || is_in_place && share_a_value(old[from], new[to])
+                    {
                         likely.push((std::cmp::Reverse(shared), from.abs_diff(place), from, to));
+                    } else if is_in_place {
+                        in_place.push((from, to));
                     }
                 }
             }
@@ -212,7 +228,15 @@ impl Pairs {
                 .for_each(|(.., from, to)| self.join(from, to));
             (old_start, new_start) = (old_end + 1, new_end + 1);
         }
+        in_place.retain(|(from, to)| self.free.contains(from) && self.sources[*to].is_none());
+        in_place
     }
+}
+
+/// Whether two items have an equal value under the same key, at any depth. A null says nothing about an item.
+fn share_a_value(old: &Document, new: &Document) -> bool {
+    let is_value = |part: &Document| matches!(part, Document::Scalar(value) if !value.is_null());
+    !features(old, is_value).is_disjoint(&features(new, is_value))
 }
 
 /// Returns the chosen parts of an item at any depth, each with its key.
@@ -238,7 +262,7 @@ fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
         return BTreeSet::new();
     };
     let field = |key: &str, member| {
-        let digest = *blake3::keyed_hash(&digest(member), key.as_bytes()).as_bytes();
+        let digest = keyed_digest(key, member);
         (
             digest,
             if matches!(member, Document::Scalar(Value::Text(_))) {
@@ -255,11 +279,11 @@ fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
 }
 
 /// Identifies an item in any list: by its `id`, or else by a file that it describes.
-pub(super) fn identity(item: &Document) -> Option<Digest> {
+pub(crate) fn identity(item: &Document) -> Option<Digest> {
     id(item).or_else(|| Some(features(item, files::is_description).first()?.1))
 }
 
-pub(super) fn id(item: &Document) -> Option<Digest> {
+pub(crate) fn id(item: &Document) -> Option<Digest> {
     let Document::Object(members) = item else {
         return None;
     };
@@ -267,23 +291,4 @@ pub(super) fn id(item: &Document) -> Option<Digest> {
         .iter()
         .find(|(key, _)| key.as_str() == "id")
         .map(|(_, id)| digest(id))
-}
-
-/// Hashes an item. Ignores key order and the difference between `1.0` and `1`, because JavaScript preserves neither.
-pub(super) fn digest(item: &Document) -> Digest {
-    let mut hasher = blake3::Hasher::new();
-    match item {
-        Document::Scalar(value) => hasher
-            .update(b"=")
-            .update(value_to_json(value).trim_end_matches(".0").as_bytes()),
-        Document::List(items) => items.iter().fold(hasher.update(b"["), |hasher, item| {
-            hasher.update(&digest(item))
-        }),
-        Document::Object(_) => fields(item)
-            .iter()
-            .fold(hasher.update(b"{"), |hasher, (field, _)| {
-                hasher.update(field)
-            }),
-    };
-    *hasher.finalize().as_bytes()
 }

@@ -2,93 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::formats::{FormatError, FormatErrorKind};
-use dhlrs_bag::{Text, TypedError, Value, longest_rising};
+use dhlrs_bag::document::Document;
+use dhlrs_bag::{Text, Value, longest_rising};
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, RefusalKind};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
-use super::item_matcher::{Digest, digest, id};
-use super::typed::{See, by_key, see_as};
-use super::{Action, Document, label_of};
+use crate::digest::{Digest, digest};
+use crate::error::{PlanError, PlanErrorKind};
+use crate::item_matcher::id;
+use crate::label_of;
 
-/// The document that a form has read.
-#[derive(Clone, Debug)]
-pub struct Base {
-    document: Document,
-    /// Reads stored content as the form's Rust type. `None`: the form has read JSON.
-    pub(super) see: Option<See>,
+/// Returns the stored document with the form's changes.
+pub(crate) fn merged(
+    path: &Path<'_>,
+    base: &Document,
+    saved: &Document,
+    stored: &Document,
+) -> Result<Document, PlanError> {
+    let merged = merge(path.as_str(), Some(base), Some(saved), Some(stored))?;
+    Ok(merged.unwrap_or_else(|| saved.clone()))
 }
 
-impl Base {
-    #[must_use]
-    pub const fn new(document: Document) -> Self {
-        Self {
-            document,
-            see: None,
-        }
-    }
-
-    /// # Errors
-    ///
-    /// Fails like [`Document::from_type`].
-    pub fn from_type<T: Serialize + DeserializeOwned>(value: &T) -> Result<Self, TypedError> {
-        Ok(Self {
-            document: Document::from_type(value)?,
-            see: Some(see_as::<T>),
-        })
-    }
-
-    pub(super) fn has_files(&self) -> bool {
-        self.see.is_none() && self.document.has(super::files::is_description)
-    }
-
-    /// Returns the stored document with the form's changes.
-    pub(super) fn merge(
-        &self,
-        path: &Path<'_>,
-        saved: &Document,
-        stored: &Document,
-    ) -> Result<Document, Refusal> {
-        let merged = merge(
-            path.as_str(),
-            Some(&self.document),
-            Some(saved),
-            Some(stored),
-        )?;
-        Ok(merged.unwrap_or_else(|| saved.clone()))
-    }
-}
-
-impl Action {
-    /// Parses the body `{"base":…,"value":…}` of a save.
-    ///
-    /// # Errors
-    ///
-    /// The body has other members, or fails like [`Document::parse`].
-    pub fn parse_save(json: &str) -> Result<Self, FormatError> {
-        #[derive(Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Body<'a> {
-            #[serde(borrow)]
-            base: &'a RawValue,
-            #[serde(borrow)]
-            value: &'a RawValue,
-        }
-
-        let body: Body<'_> = serde_json::from_str(json).map_err(|why| {
-            FormatError::new(
-                FormatErrorKind::BadShape,
-                format!("the body must be an object with `base` and `value`: {why}"),
-            )
-        })?;
-        Ok(Self::Save(
-            Document::parse(body.value.get())?,
-            Base::new(Document::parse(body.base.get())?),
-        ))
-    }
+pub(crate) fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
+    members.iter().map(|(key, member)| (key, member)).collect()
 }
 
 /// One version of a field or an item. `None`: it is missing.
@@ -99,7 +34,7 @@ fn merge(
     base: Version<'_>,
     saved: Version<'_>,
     stored: Version<'_>,
-) -> Result<Option<Document>, Refusal> {
+) -> Result<Option<Document>, PlanError> {
     use Document::{List, Object};
 
     let content = |version: Version<'_>| {
@@ -108,7 +43,7 @@ fn merge(
             .map(digest)
     };
     let merged = match (base, saved, stored) {
-        _ if base.map(digest) == saved.map(digest) => return Ok(stored.cloned()),
+        _ if base == saved || base.map(digest) == saved.map(digest) => return Ok(stored.cloned()),
         (Some(Object(base)), Some(Object(saved)), Some(Object(stored))) => {
             members(path, base, saved, stored)?
         }
@@ -127,16 +62,13 @@ fn merge(
     Ok(Some(merged))
 }
 
-pub(super) fn outdated(path: &str, is_there: bool) -> Refusal {
+pub(crate) fn outdated(path: &str, is_there: bool) -> PlanError {
     let what = if is_there {
         "has changed"
     } else {
         "was removed"
     };
-    Refusal::new(
-        RefusalKind::PreconditionFailed,
-        format!("`{path}` {what} since the base was read"),
-    )
+    PlanErrorKind::PreconditionFailed.because(format!("`{path}` {what} since the base was read"))
 }
 
 fn members(
@@ -144,7 +76,7 @@ fn members(
     base: &[(Text, Document)],
     saved: &[(Text, Document)],
     stored: &[(Text, Document)],
-) -> Result<Document, Refusal> {
+) -> Result<Document, PlanError> {
     let versions = [base, saved, stored].map(by_key);
     let mut known = BTreeSet::new();
     let mut merged = Vec::new();
@@ -189,7 +121,7 @@ fn items(
     base: &Items<'_>,
     saved: &Items<'_>,
     stored: &Items<'_>,
-) -> Result<Document, Refusal> {
+) -> Result<Document, PlanError> {
     let common = Vec::from_iter(
         saved
             .ids

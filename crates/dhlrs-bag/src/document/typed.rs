@@ -1,0 +1,48 @@
+//! Converts values of serde types to documents.
+
+use std::collections::BTreeSet;
+use std::iter::Peekable;
+
+use serde::Serialize;
+
+use super::Document;
+use crate::marks::{self, Shape};
+use crate::{Content, Row, Text, TypedError};
+
+impl Document {
+    /// Converts a value of a serde type.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Content::from_type`], except that any string can be a key.
+    pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
+        let mut rows = Content::marked_rows(value)?.into_iter().peekable();
+        let top = rows.next();
+        top.map_or(Ok(Self::Object(Vec::new())), |top| {
+            Self::of_rows(top, &mut rows)
+        })
+    }
+
+    fn of_rows(
+        top: Row,
+        rows: &mut Peekable<impl Iterator<Item = Row>>,
+    ) -> Result<Self, TypedError> {
+        if let Some(value) = &top.value {
+            return Ok(Self::of_value(value));
+        }
+        let mut members = Vec::new();
+        while let Some(row) = rows.next_if(|row| row.depth > top.depth) {
+            let key = Text::new(marks::key_of(&row.label, &row.attributes));
+            members.push((key, Self::of_rows(row, rows)?));
+        }
+        if Shape::of(&top.attributes) == Some(Shape::List) {
+            return Ok(Self::List(
+                members.into_iter().map(|(_, item)| item).collect(),
+            ));
+        }
+        if BTreeSet::from_iter(members.iter().map(|(key, _)| key)).len() < members.len() {
+            return Err(serde::ser::Error::custom("a key appears twice"));
+        }
+        Ok(Self::Object(members))
+    }
+}

@@ -1,0 +1,191 @@
+//! Plans the steps that write a whole document: `set`, `update`, and a save with a base.
+
+use dhlrs_bag::document::{Document, Placement};
+use dhlrs_bag::{Bag, BagNode, Edit, marks};
+use dhlrs_path::Path;
+
+use crate::base;
+use crate::difference::{Difference, Mover};
+use crate::error::{PlanError, invalid};
+use crate::planted::{Planted, PlantedContent};
+use crate::planter::Style;
+
+/// Collects the edits of one step.
+pub(crate) struct Writer<'a> {
+    pub(crate) tree: &'a Bag,
+    pub(crate) style: Style<'a>,
+    pub(crate) edits: Vec<Edit>,
+    /// The bag nodes that were written as a difference. Their entries keep their TTLs.
+    pub(crate) updated: Vec<Path<'static>>,
+    /// The bag nodes whose own TTL ends, although no edit replaces them.
+    pub(crate) cleared: Vec<Path<'static>>,
+}
+
+impl<'a> Writer<'a> {
+    pub(crate) const fn new(tree: &'a Bag, style: Style<'a>) -> Self {
+        Self {
+            tree,
+            style,
+            edits: Vec::new(),
+            updated: Vec::new(),
+            cleared: Vec::new(),
+        }
+    }
+
+    pub(crate) fn set(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+        placement: &Placement,
+    ) -> Result<(), PlanError> {
+        let old = self.tree.stored_node(path);
+        let path = &by_labels(path, old);
+        let style = Style {
+            is_typed: placement.is_typed,
+            ..self.style
+        };
+        if path.query().is_some() {
+            let value = document.clone().into_value().ok_or_else(|| {
+                invalid(format!(
+                    "{path} is an attribute, which holds only a scalar or a list of scalars"
+                ))
+            })?;
+            self.edits.push(Edit::set(path.clone(), value));
+            return Ok(());
+        }
+        let (mut planted, rearranges) = style.plant(document, old)?;
+        // A single value has the type that its writer gives it.
+        if let Document::Scalar(value) = document {
+            planted.content = PlantedContent::Value(value.clone());
+        }
+        if let Some(attributes) = &placement.attributes {
+            let marked = std::mem::replace(&mut planted.attributes, attributes.clone());
+            for name in marks::ALL {
+                marked
+                    .get(name)
+                    .into_iter()
+                    .for_each(|value| planted.mark(name, value.clone()));
+            }
+        }
+        let has_ttl = |node: BagNode<'_>| style.context.has_ttl.is_some_and(|has| has(node.id()));
+        // New content would get new ids, and a TTL belongs to an id.
+        if let Some(old) = old.filter(|_| style.context.has_ttl.is_some())
+            && !matches!(planted.content, PlantedContent::Value(_))
+            && old.resolver().is_none()
+            && old.stored_walk().any(|below| has_ttl(below.node))
+        {
+            self.cleared.extend(has_ttl(old).then(|| path.clone()));
+            self.difference(path, old, &planted, rearranges)?;
+        } else {
+            // A replica compares by label, and would otherwise treat a moved item as new.
+            let moved =
+                (rearranges && style.context.is_replica).then(|| self.arrange(path, &planted));
+            let moved = moved.transpose()?;
+            let present = moved.as_ref().map_or(old, |tree| tree.stored_node(path));
+            let mut put = planted.put(path.clone(), present, placement.position.clone())?;
+            if let Edit::Set { overwrite, .. } = &mut put {
+                *overwrite = placement.overwrite;
+            }
+            self.edits.push(put);
+        }
+        self.reposition(old, placement.position.as_ref());
+        Ok(())
+    }
+
+    /// Moves an existing bag node to the position of a `set`.
+    pub(crate) fn reposition(
+        &mut self,
+        old: Option<BagNode<'_>>,
+        position: Option<&dhlrs_bag::Position>,
+    ) {
+        if let (Some(old), Some(position)) = (old, position) {
+            self.edits.push(Edit::Move {
+                path: old.path(),
+                to: old.path(),
+                position: Some(position.clone()),
+            });
+        }
+    }
+
+    pub(crate) fn update(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+    ) -> Result<(), PlanError> {
+        let Some(old) = self
+            .tree
+            .stored_node(path)
+            .filter(|_| path.query().is_none())
+        else {
+            return self.set(path, document, &Placement::default());
+        };
+        let path = &by_labels(path, Some(old));
+        let style = Style {
+            is_update: true,
+            ..self.style
+        };
+        let (planted, rearranges) = style.plant(document, Some(old))?;
+        self.difference(path, old, &planted, rearranges)?;
+        if style.context.confirms && style.context.is_replica {
+            self.edits.push(planted.put(path.clone(), None, None)?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn save(
+        &mut self,
+        path: &Path<'static>,
+        base: &Document,
+        value: &Document,
+    ) -> Result<(), PlanError> {
+        if path.query().is_some() {
+            return Err(invalid(
+                "a write with `base` needs the path of a bag node, not of an attribute",
+            ));
+        }
+        let old = self.tree.stored_node(path);
+        let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
+        self.style.check_size(old)?;
+        self.update(path, &base::merged(path, base, value, &Document::of(old))?)
+    }
+
+    fn difference(
+        &mut self,
+        path: &Path<'static>,
+        old: BagNode<'_>,
+        planted: &Planted<'_>,
+        rearranges: bool,
+    ) -> Result<(), PlanError> {
+        let moved = rearranges
+            .then(|| self.arrange(path, planted))
+            .transpose()?;
+        let old = moved
+            .as_ref()
+            .and_then(|tree| tree.stored_node(path))
+            .unwrap_or(old);
+        self.updated.push(path.clone());
+        let mut difference = Difference {
+            edits: &mut self.edits,
+            defers_lists: self.style.is_copy,
+        };
+        difference.node(path.clone(), old, planted)
+    }
+
+    /// Returns the tree after the moves.
+    fn arrange(&mut self, path: &Path<'static>, planted: &Planted<'_>) -> Result<Bag, PlanError> {
+        let mut mover = Mover {
+            tree: self.tree.clone(),
+            edits: &mut self.edits,
+        };
+        mover.arrange(path, planted)?;
+        Ok(mover.tree)
+    }
+}
+
+/// Returns a path that later edits of the same step cannot shift.
+pub(crate) fn by_labels(path: &Path<'static>, node: Option<BagNode<'_>>) -> Path<'static> {
+    match node {
+        Some(node) if !path.labels_only() && path.query().is_none() => node.path(),
+        _ => path.clone(),
+    }
+}

@@ -1,0 +1,45 @@
+//! The facts about a write and its store that the tree does not hold.
+
+use std::fmt;
+
+use dhlrs_bag::NodeId;
+use dhlrs_path::Path;
+
+use crate::LabelSeed;
+
+/// The default describes a transaction in an owned tree without TTLs.
+#[derive(Clone, Copy)]
+pub struct Context<'a> {
+    pub is_replica: bool,
+    /// Whether a refused step is skipped, instead of failing the write.
+    pub is_batch: bool,
+    /// Whether plain edits pass unchanged, because their writer has computed them from a tree.
+    pub is_literal: bool,
+    /// Whether an update in a replica also writes the unchanged values.
+    pub confirms: bool,
+    pub seed: LabelSeed<'a>,
+    /// Whether a bag node has a TTL. `None`: no bag node has one.
+    pub has_ttl: Option<&'a dyn Fn(NodeId) -> bool>,
+    /// Whether a draft of the replica writes the bag node at a path, which the tree lacks so far.
+    pub is_drafted: &'a dyn Fn(&Path<'_>) -> bool,
+}
+
+impl Default for Context<'_> {
+    fn default() -> Self {
+        Self {
+            is_replica: false,
+            is_batch: false,
+            is_literal: false,
+            confirms: false,
+            seed: LabelSeed::default(),
+            has_ttl: None,
+            is_drafted: &|_| false,
+        }
+    }
+}
+
+impl fmt::Debug for Context<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Context").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,69 @@
+//! The refusal of a step.
+
+use std::error::Error;
+use std::fmt;
+
+use dhlrs_bag::{BranchError, EditError};
+use dhlrs_path::ParsePathError;
+
+#[derive(Clone, Debug)]
+pub struct PlanError {
+    pub kind: PlanErrorKind,
+    pub message: String,
+    /// The index of the refused step.
+    pub step: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlanErrorKind {
+    Invalid,
+    Missing,
+    BadPosition,
+    TooLarge,
+    PreconditionFailed,
+    ResolverGuard,
+    /// The step requires a bag node without children. The message is its path.
+    HasChildren,
+    /// The stored content does not fit the writer's Rust type.
+    WrongType,
+}
+
+impl PlanErrorKind {
+    pub(crate) fn because(self, why: impl fmt::Display) -> PlanError {
+        PlanError {
+            kind: self,
+            message: why.to_string(),
+            step: 0,
+        }
+    }
+}
+
+pub(crate) fn invalid(why: impl fmt::Display) -> PlanError {
+    PlanErrorKind::Invalid.because(why)
+}
+
+impl From<ParsePathError> for PlanError {
+    fn from(error: ParsePathError) -> Self {
+        PlanErrorKind::TooLarge.because(error)
+    }
+}
+
+impl From<BranchError> for PlanError {
+    fn from(error: BranchError) -> Self {
+        PlanErrorKind::TooLarge.because(error)
+    }
+}
+
+impl From<EditError> for PlanError {
+    fn from(error: EditError) -> Self {
+        invalid(error)
+    }
+}
+
+impl fmt::Display for PlanError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl Error for PlanError {}

@@ -1,0 +1,57 @@
+//! Internal to dhlrs: this crate promises no stable interface.
+//!
+//! The planner, which turns the steps of a write into plain edits of a tree. It keeps a list a list, and keeps the parts
+//! of a record that its writer cannot see.
+//!
+//! ```
+//! use dhlrs_bag::document::{Action, Document};
+//! use dhlrs_bag::{Bag, Edit};
+//! use dhlrs_document::{Context, plan};
+//!
+//! let todo = Document::parse(r#"[{"task":"wash"},{"task":"dry"}]"#)?;
+//! let steps = [
+//!     Edit::document("todo".parse()?, Action::set(todo)).into(),
+//!     Edit::Remove { path: "todo.0".parse()? }.into(),
+//! ];
+//! let mut bag = Bag::new();
+//! let edits = plan(&bag, &steps, &Context::default())?.into_edits();
+//! bag.edit_all(&edits)?;
+//! assert_eq!(bag.get("todo.#0.task"), Some(&"dry".into()));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! No IO, no clock and no random source. The store calls the planner on head, and validates the edits afterwards.
+
+#![expect(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "an inner crate documents only what a name cannot say"
+)]
+
+mod base;
+mod basis;
+mod content;
+mod context;
+mod difference;
+mod digest;
+mod error;
+mod files;
+mod item_matcher;
+mod items;
+mod labels;
+mod patch;
+mod paths;
+mod planner;
+mod planted;
+mod planter;
+mod scalars;
+mod seen;
+
+pub use basis::{Basis, StoredCopy};
+pub use context::Context;
+pub use difference::changed_attributes;
+pub use error::{PlanError, PlanErrorKind};
+pub use item_matcher::sources;
+pub use labels::{LabelSeed, RULES, first_label, label_of};
+pub use planner::{Plan, check_edit, plan, position_at};
+pub use planter::PAIRED_NODES_MAX;

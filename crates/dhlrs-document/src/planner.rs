@@ -1,0 +1,431 @@
+//! Plans the steps of a write, each on the result of the steps before it.
+
+mod fork;
+
+use std::borrow::Cow;
+
+use dhlrs_bag::document::Action;
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{Bag, Branch, Edit, GuardedEdit, Position, Precondition, Value};
+use dhlrs_path::{Path, Step};
+
+use crate::Context;
+use crate::content::{Writer, by_labels};
+use crate::error::{PlanError, PlanErrorKind};
+use crate::items::{self, list_mark, marking, opening};
+use crate::labels::UniqueLabels;
+use crate::patch::patch;
+use crate::paths::{Place, Reach, check_label, check_merge, follow};
+use crate::planter::Style;
+use fork::Fork;
+
+/// The plain edits of a write. They are valid only for the tree that they were planned on.
+#[derive(Debug, Default)]
+pub struct Plan<'a> {
+    /// Each edit, with the index of its step. A step that needs no change is borrowed.
+    pub edits: Vec<(usize, Cow<'a, GuardedEdit>)>,
+    /// The additions to numbers, which follow the edits. Each has the index of its step.
+    pub adds: Vec<(usize, Path<'static>, Value)>,
+    /// The bag nodes that were written as a difference. At and below them, new content keeps its TTL.
+    pub updated: Vec<Path<'static>>,
+    /// The bag nodes whose own TTL ends, although no edit replaces them.
+    pub cleared: Vec<Path<'static>>,
+    /// The path of the last inserted or moved item.
+    pub item: Option<Path<'static>>,
+    /// The steps that a batch has left out.
+    pub skipped: Vec<PlanError>,
+}
+
+impl Plan<'_> {
+    #[must_use]
+    pub fn into_edits(self) -> Vec<GuardedEdit> {
+        self.edits
+            .into_iter()
+            .map(|(_, edit)| edit.into_owned())
+            .collect()
+    }
+}
+
+/// Turns the steps of a write into plain edits of `tree`.
+///
+/// The work is nearly linear in the size of the documents and of the content that they replace. Only content that is too
+/// large to be compared is refused here: the tree validates the edits.
+pub fn plan<'a>(
+    tree: &Bag,
+    steps: &'a [GuardedEdit],
+    context: &Context<'_>,
+) -> Result<Plan<'a>, PlanError> {
+    let labels = UniqueLabels::new(context.seed, tree.revision());
+    let mut planner = Planner {
+        fork: Fork::new(tree),
+        style: Style {
+            context,
+            labels: &labels,
+            is_typed: false,
+            is_update: false,
+            is_copy: false,
+            seen: None,
+        },
+        plan: Plan::default(),
+        step: 0,
+    };
+    planner.plan.edits.reserve_exact(steps.len());
+    for (index, step) in steps.iter().enumerate() {
+        planner.step = index;
+        match planner.step(step).map_err(|error| PlanError {
+            step: index,
+            ..error
+        }) {
+            Err(error) if context.is_batch => planner.plan.skipped.push(error),
+            result => result?,
+        }
+    }
+    Ok(planner.plan)
+}
+
+/// Returns an edit that changes nothing, and is refused unless the condition holds for the bag node.
+#[must_use]
+pub fn check_edit(path: &Path<'_>, condition: Precondition) -> GuardedEdit {
+    let path = path.without_query().into_owned();
+    let edit = match condition {
+        Precondition::Missing => Edit::Remove { path },
+        Precondition::Present | Precondition::Revision(_) => Edit::Set {
+            path,
+            content: None,
+            attributes: None,
+            position: None,
+            overwrite: false,
+        },
+    };
+    let precondition = Some(condition);
+    GuardedEdit { edit, precondition }
+}
+
+/// Returns the position that gives the item this index. -1 is the end.
+#[must_use]
+pub const fn position_at(index: i64) -> Position {
+    match index {
+        -1 => Position::Last,
+        ..-1 => Position::At(index + 1),
+        _ => Position::At(index),
+    }
+}
+
+struct Planner<'a, 't> {
+    fork: Fork<'t>,
+    style: Style<'t>,
+    plan: Plan<'a>,
+    /// The index of the step that is being planned.
+    step: usize,
+}
+
+impl<'a> Planner<'a, '_> {
+    fn step(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
+        if let Edit::Document { path, action } = &step.edit {
+            return self.document(path, action, step.precondition);
+        }
+        if self.style.context.is_literal {
+            self.plan.edits.push((self.step, Cow::Borrowed(step)));
+            return Ok(());
+        }
+        if let Edit::Move {
+            path,
+            to,
+            position: None,
+        } = &step.edit
+            && let Some(action) = self.move_to_position(to)?
+        {
+            return self.document(path, &action, step.precondition);
+        }
+        self.plain(step)
+    }
+
+    fn plain(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
+        let given = step.edit.path();
+        let mut precondition = step.precondition;
+        let reach = match &step.edit {
+            _ if matches!(
+                precondition,
+                Some(Precondition::Present | Precondition::Revision(_))
+            ) =>
+            {
+                Reach::Existing
+            }
+            Edit::Set {
+                content: Some(_), ..
+            }
+            | Edit::SetResolver { .. } => Reach::Whole,
+            Edit::Set { .. } | Edit::SetAttributes { .. } | Edit::Merge { .. } => Reach::Part,
+            _ => Reach::Existing,
+        };
+        let place = self.place(given, reach, &mut precondition)?;
+        let mut planned = Cow::Borrowed(step);
+        if let Some(path) = place.path {
+            *planned.to_mut().edit.path_mut() = path;
+        }
+        if precondition != step.precondition {
+            planned.to_mut().precondition = precondition;
+        }
+        if let Edit::Move { to, .. } = &step.edit {
+            let placed = self.destination(given, to, planned.edit.path())?;
+            if let Some(placed) = placed
+                && let Edit::Move { to, .. } = &mut planned.to_mut().edit
+            {
+                *to = placed;
+            }
+        }
+        if place.appends
+            && let Edit::Set { position, .. } | Edit::SetResolver { position, .. } =
+                &mut planned.to_mut().edit
+        {
+            position.get_or_insert(Position::Last);
+        }
+        let path = planned.edit.path();
+        let node = || {
+            self.fork
+                .tree()
+                .stored_node(path)
+                .filter(|_| path.query().is_none())
+        };
+        let (mut before, mut after) = (None, None);
+        match &planned.edit {
+            Edit::Set {
+                position: Some(position),
+                ..
+            } => {
+                after = node().map(|node| Edit::Move {
+                    path: node.path(),
+                    to: node.path(),
+                    position: Some(position.clone()),
+                });
+            }
+            Edit::Merge { branch, .. } => node().map_or(Ok(()), |bag| check_merge(bag, branch))?,
+            Edit::Rename { label, .. } => {
+                let list = node()
+                    .filter(|node| node.label() != label)
+                    .and_then(|node| node.parent());
+                let list = list.filter(|list| marks::is_marked_list(*list));
+                list.map_or(Ok(()), |list| check_label(list, label))?;
+            }
+            // A writer that counts the children takes the bag for a list. A number alone may be a key.
+            Edit::Remove { .. } | Edit::Move { .. }
+                if matches!(path.last(), Some(Step::Index(_)))
+                    && precondition != Some(Precondition::Missing) =>
+            {
+                before = node().and_then(|item| list_mark(item.parent()?));
+            }
+            _ => {}
+        }
+        // In a batch, the added edits would follow even a refused edit.
+        if let Some(condition) =
+            precondition.filter(|_| after.is_some() || !place.objects.is_empty())
+        {
+            self.require(path, condition)?;
+        }
+        self.push_all(before);
+        self.plan.edits.push((self.step, planned));
+        self.push_all(after);
+        self.mark_objects(place.objects);
+        Ok(())
+    }
+
+    fn document(
+        &mut self,
+        given: &Path<'static>,
+        action: &Action,
+        mut precondition: Option<Precondition>,
+    ) -> Result<(), PlanError> {
+        let reach = match action {
+            Action::Set(..) if precondition.is_none_or(|own| own == Precondition::Missing) => {
+                Reach::Whole
+            }
+            _ if action.may_create() && precondition != Some(Precondition::Present) => Reach::Part,
+            _ => Reach::Existing,
+        };
+        let place = self.place(given, reach, &mut precondition)?;
+        let path = place.path.as_ref().unwrap_or(given);
+        let mut list = None;
+        if let Action::Move {
+            list: Some(given), ..
+        } = action
+        {
+            list = Some(
+                self.place(given, Reach::Part, &mut None)?
+                    .path
+                    .unwrap_or_else(|| given.clone()),
+            );
+        }
+        precondition.map_or(Ok(()), |condition| self.require(path, condition))?;
+        let tree = self.fork.tree();
+        let mut writer = Writer::new(tree, self.style);
+        match action {
+            Action::Set(document, placement) if place.appends && placement.position.is_none() => {
+                let mut placement = placement.clone();
+                placement.position = Some(Position::Last);
+                writer.set(path, document, &placement)?;
+            }
+            Action::Set(document, placement) => writer.set(path, document, placement)?,
+            Action::Update(document) => writer.update(path, document)?,
+            Action::Save { base, value } => writer.save(path, base, value)?,
+            Action::Patch(document) => patch(&mut writer, path, document)?,
+            Action::Insert {
+                item,
+                label,
+                placement,
+                shape,
+            } => {
+                let label = label.clone().map_or_else(|| self.style.labels.next(), Ok)?;
+                self.plan.item = Some(items::insert(
+                    &mut writer,
+                    path,
+                    (label, item),
+                    placement,
+                    *shape,
+                )?);
+            }
+            Action::Move { position, .. } => {
+                self.plan.item = Some(items::shift(&mut writer, path, list.as_ref(), position)?);
+            }
+            Action::Add(amount) => {
+                let bags = place.objects.iter().map(|bag| Edit::Merge {
+                    path: bag.clone(),
+                    branch: Branch::new(),
+                });
+                writer.edits.extend(bags);
+                let path = by_labels(path, tree.stored_node(path));
+                self.plan.adds.push((self.step, path, amount.clone()));
+            }
+            Action::RequireNoChildren => {
+                let node = tree
+                    .stored_node(path)
+                    .filter(|_| !path.is_root() && path.query().is_none());
+                if node.is_some_and(|node| node.stored_len() > 0) {
+                    return Err(PlanErrorKind::HasChildren.because(given));
+                }
+            }
+        }
+        let Writer {
+            edits,
+            updated,
+            cleared,
+            ..
+        } = writer;
+        self.plan.updated.extend(updated);
+        self.plan.cleared.extend(cleared);
+        let mut edits = Vec::from_iter(edits.into_iter().map(GuardedEdit::from));
+        // The store needs the precondition too: a write that has read a bag node keeps its TTL.
+        match (precondition, edits.first_mut()) {
+            (Some(_), Some(first)) if first.edit.path() == path => {
+                first.precondition = precondition
+            }
+            (Some(condition @ Precondition::Revision(_)), _) => {
+                edits.insert(0, check_edit(path, condition))
+            }
+            _ => {}
+        }
+        self.push_all(edits);
+        self.mark_objects(place.objects);
+        Ok(())
+    }
+
+    /// Follows a path, and opens the list of scalars that it leads into. That list answers a precondition on a revision
+    /// for its item.
+    fn place(
+        &mut self,
+        path: &Path<'static>,
+        reach: Reach,
+        precondition: &mut Option<Precondition>,
+    ) -> Result<Place, PlanError> {
+        self.fork.catch_up_at(path, &self.plan.edits);
+        let mut place = follow(self.fork.tree(), self.style, path, reach);
+        if place.as_ref().map_or(true, |place| place.counts_items)
+            && self.fork.catch_up(&self.plan.edits)
+        {
+            place = follow(self.fork.tree(), self.style, path, reach);
+        }
+        let Ok(Place {
+            flat_list: Some(list),
+            ..
+        }) = place
+        else {
+            return place;
+        };
+        if let Some(condition @ Precondition::Revision(_)) = *precondition {
+            self.require(&list, condition)?;
+            *precondition = Some(Precondition::Present);
+        }
+        let node = self.fork.tree().stored_node(&list);
+        let edit = node.map(|node| opening(list.clone(), node)).transpose()?;
+        self.push_all(edit);
+        self.plan.updated.push(list);
+        self.fork.catch_up(&self.plan.edits);
+        follow(self.fork.tree(), self.style, path, reach)
+    }
+
+    /// Converts a move to `list.#2`, or to `list.2` of a list, into the move to that position.
+    fn move_to_position(&mut self, to: &Path<'static>) -> Result<Option<Action>, PlanError> {
+        let (Some(list), Some(last), None) = (to.parent(), to.last(), to.query()) else {
+            return Ok(None);
+        };
+        let list = list.into_owned();
+        let index = match (&last, last.label()) {
+            (Step::Index(index), _) => Some(*index),
+            (_, Some(label)) if marks::is_number(label) => {
+                let placed = self.place(&list, Reach::Existing, &mut None)?.path;
+                let bag = self
+                    .fork
+                    .tree()
+                    .stored_node(placed.as_ref().unwrap_or(&list));
+                let is_list = bag.is_some_and(|bag| {
+                    marks::is_marked_list(bag) || matches!(bag.stored_value(), Some(Value::List(_)))
+                });
+                label.parse().ok().filter(|_| is_list)
+            }
+            _ => None,
+        };
+        Ok(index.map(|index| Action::Move {
+            list: Some(list),
+            position: position_at(index),
+        }))
+    }
+
+    /// Returns the path that a bag node moves to. `None`: the given one applies.
+    fn destination(
+        &mut self,
+        from: &Path<'static>,
+        to: &Path<'static>,
+        placed_from: &Path<'static>,
+    ) -> Result<Option<Path<'static>>, PlanError> {
+        if from == to {
+            return Ok((placed_from != to).then(|| placed_from.clone()));
+        }
+        Ok(self.place(to, Reach::Whole, &mut None)?.path)
+    }
+
+    /// Refuses the step unless the bag node meets the condition.
+    fn require(&self, path: &Path<'static>, condition: Precondition) -> Result<(), PlanError> {
+        let why = match (condition, self.fork.tree().stored_node(path)) {
+            (Precondition::Missing, Some(_)) => "the node already exists".to_owned(),
+            (Precondition::Present, None) => "the node is missing".to_owned(),
+            (Precondition::Revision(last), node)
+                if node.is_none_or(|node| node.revision() > last) =>
+            {
+                format!("the node has changed since revision {last}, or is missing")
+            }
+            _ => return Ok(()),
+        };
+        Err(PlanErrorKind::PreconditionFailed
+            .because(format!("the precondition failed at {path}: {why}")))
+    }
+
+    fn mark_objects(&mut self, bags: Vec<Path<'static>>) {
+        self.push_all(bags.into_iter().map(|bag| marking(bag, Shape::Object)));
+    }
+
+    fn push_all(&mut self, edits: impl IntoIterator<Item = impl Into<GuardedEdit>>) {
+        let edits = edits
+            .into_iter()
+            .map(|edit| (self.step, Cow::Owned(edit.into())));
+        self.plan.edits.extend(edits);
+    }
+}

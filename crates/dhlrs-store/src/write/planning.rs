@@ -1,0 +1,139 @@
+//! Planning: the first half of *order*. It turns the documents and list positions of an intent into plain edits of head.
+
+use std::borrow::Cow;
+
+use dhlrs_bag::document::Action;
+use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_document::{Context, Plan, PlanError, plan};
+use dhlrs_path::Path;
+use dhlrs_wire::{Extra, Intent, Refusal};
+
+use crate::state::head::Head;
+use crate::write::order::{Edits, Ordered};
+
+/// An intent with plain edits, and the way back to the steps of its caller.
+#[derive(Debug)]
+pub(crate) struct Planned<'a> {
+    pub(crate) intent: Cow<'a, Intent>,
+    /// The index of the caller's step for each edit and add. Empty: the intent is the caller's own.
+    steps: Vec<usize>,
+    /// Whether the caller has sent more than one step, so that a refusal names one.
+    has_several: bool,
+    /// The inserted or moved item, or else the number of the last add.
+    subject: Option<Path<'static>>,
+    skipped: Vec<PlanError>,
+}
+
+impl<'a> Planned<'a> {
+    pub(crate) fn new(
+        head: &Head,
+        given: &'a Intent,
+        context: &Context<'_>,
+    ) -> Result<Self, Refusal> {
+        let mut edits = Cow::Borrowed(&given.edits[..]);
+        for (path, amount) in Extra::adds(&given.extras) {
+            let add = Edit::document(path.clone(), Action::Add(amount.clone()));
+            edits.to_mut().push(add.into());
+        }
+        let has_several = Edits::of(given).len() > 1;
+        let mut plan =
+            plan(&head.bag, &edits, context).map_err(|error| refusal(error, has_several))?;
+        let is_given = |(_, edit): &(usize, Cow<'_, GuardedEdit>)| matches!(edit, Cow::Borrowed(_));
+        let mut planned = Self {
+            intent: Cow::Borrowed(given),
+            steps: Vec::new(),
+            has_several,
+            subject: plan
+                .adds
+                .last()
+                .map(|(_, path, _)| path.clone())
+                .or(plan.item.take()),
+            skipped: std::mem::take(&mut plan.skipped),
+        };
+        if plan.edits.len() != edits.len() || !plan.edits.iter().all(is_given) {
+            let adds = plan.adds.iter().map(|(step, ..)| *step);
+            planned.steps = plan
+                .edits
+                .iter()
+                .map(|(step, _)| *step)
+                .chain(adds)
+                .collect();
+            planned.intent = Cow::Owned(intent_of(head, given, plan));
+        }
+        Ok(planned)
+    }
+
+    /// Gives the refusal of a planned edit the index of the caller's step.
+    pub(crate) fn renumber(&self, refusal: Refusal) -> Refusal {
+        let edit = refusal.edit().or((self.steps.len() == 1).then_some(0));
+        match edit.and_then(|edit| self.steps.get(edit)) {
+            Some(step) if self.has_several => refusal.without_edit().of_edit(*step),
+            Some(_) => refusal.without_edit(),
+            None => refusal,
+        }
+    }
+
+    /// Adds the results of planning to those of validation.
+    pub(crate) fn finish(mut self, ordered: &mut Ordered) {
+        let later = std::mem::take(&mut ordered.first_skipped).into_iter();
+        let later = Vec::from_iter(later.map(|refusal| self.renumber(refusal)));
+        let count = self.skipped.len() as u64;
+        let skipped = self
+            .skipped
+            .drain(..)
+            .map(|error| refusal(error, self.has_several));
+        let mut refusals = Vec::from_iter(skipped.chain(later));
+        refusals.sort_by_key(Refusal::edit);
+        ordered.skip(count, refusals);
+        ordered.subject = self.subject;
+    }
+}
+
+fn refusal(error: PlanError, names_step: bool) -> Refusal {
+    let step = error.step;
+    let refusal = Refusal::from(error);
+    if names_step {
+        refusal.of_edit(step)
+    } else {
+        refusal
+    }
+}
+
+fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
+    let keeps_ttl = |path: &Path<'_>| !given.atomic || !Edits::of(given).clears_deadline(path);
+    let cleared = plan.cleared.into_iter().filter(|path| !keeps_ttl(path));
+    let cleared = cleared.map(|path| Extra::Expire { path, ttl: None });
+    let options = given
+        .extras
+        .iter()
+        .filter(|extra| !matches!(extra, Extra::Add { .. }));
+    // The planner has read these bag nodes, like a caller that guards its update.
+    let revision = head.revision_at(head.revision).into();
+    let read = plan
+        .updated
+        .into_iter()
+        .map(|path| Extra::Unchanged { path, revision });
+    let adds = plan
+        .adds
+        .into_iter()
+        .map(|(_, path, amount)| Extra::Add { path, amount });
+    Intent {
+        msg_id: given.msg_id,
+        edits: plan
+            .edits
+            .into_iter()
+            .map(|(_, edit)| edit.into_owned())
+            .collect(),
+        atomic: given.atomic,
+        incarnation: given.incarnation,
+        reason: given.reason.clone(),
+        stamp: given.stamp,
+        cause: given.cause.clone(),
+        emitted: given.emitted.clone(),
+        extras: cleared
+            .chain(options.cloned())
+            .chain(read)
+            .chain(adds)
+            .collect(),
+    }
+}
