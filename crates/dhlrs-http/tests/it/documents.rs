@@ -124,7 +124,7 @@ async fn a_slash_that_a_proxy_has_decoded_stays_in_its_label() {
     );
     assert_eq!(
         world.json("/v2/stores/main").await,
-        json!({ "text/html": { label: 1 } })
+        json!({ "text/html": [1] })
     );
 }
 

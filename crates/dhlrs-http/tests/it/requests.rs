@@ -220,8 +220,9 @@ async fn a_patch_is_one_revision_with_the_result_of_rfc_7386() {
             .ask("PATCH /v2/stores/main/t", &json!(members).to_string())
             .await
             .status,
-        413
+        200
     );
+    assert_eq!(world.json("/v2/stores/main/t/k4999").await, 1);
 }
 
 #[tokio::test]
@@ -486,21 +487,21 @@ async fn each_spelling_of_a_time_is_the_same_value() {
 }
 
 #[tokio::test]
-async fn a_string_replaces_a_decimal_with_text() {
+async fn a_string_keeps_a_decimal_only_as_a_field_that_parses() {
     let world = World::new().await;
-    for (request, body, text) in [
-        ("PUT /v2/stores/main/a/price", r#""7.5""#, "7.5"),
+    for (request, body, value) in [
+        ("PUT /v2/stores/main/a/price", r#""7.5""#, json!("7.5")),
         (
             "PUT /v2/stores/main/a/price?typed",
             r#"{"$value":"7.5"}"#,
-            "7.5",
+            json!("7.5"),
         ),
-        ("PATCH /v2/stores/main/a", r#"{"price":"7.5"}"#, "7.5"),
+        ("PATCH /v2/stores/main/a", r#"{"price":"8.50"}"#, json!({"$dec": "8.50"})),
         // The stored decimal has the same label, in another bag.
         (
             "PUT /v2/stores/main",
             r#"{"price":"7.5","a":{"price":"free","x":"1"}}"#,
-            "free",
+            json!("free"),
         ),
     ] {
         world
@@ -509,7 +510,7 @@ async fn a_string_replaces_a_decimal_with_text() {
         world.ok(request, body).await;
         assert_eq!(
             world.json("/v2/stores/main/a/price?typed").await["$value"],
-            text
+            value
         );
     }
     assert_eq!(

@@ -4,6 +4,7 @@
 
 mod dots;
 mod histories;
+mod lists;
 mod merges;
 mod plans;
 mod store;

@@ -1,9 +1,9 @@
-//! Lists of serde types, and the habits of programs for earlier releases.
+//! Lists of serde types.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dhlrs_node::{Node, StoreHandle, StoreOptions};
+use dhlrs_node::{ErrorKind, Node, StoreHandle, StoreOptions};
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ async fn numbers_reach_the_items_that_a_rust_program_has_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renumbered_item_keeps_its_deadline_and_unknown_fields() {
+async fn a_moved_item_keeps_its_deadline_and_unknown_fields() {
     let ([store, _], _nodes) = stores().await;
     store.set_from("l", &pumps(&[1, 2, 3])).await.unwrap();
     store.set("l.0.depth", 40).await.unwrap();
@@ -84,8 +84,19 @@ async fn a_renumbered_item_keeps_its_deadline_and_unknown_fields() {
     tokio::time::sleep(Duration::from_secs(70)).await;
     assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[2, 1])));
     change(&store, |all| all[0].note = Some("leaks".into())).await;
-    assert_eq!(number(&store, "l.2.depth").await, Some(40));
-    assert_eq!(number(&store, "l.0.id").await, None);
+    assert_eq!(number(&store, "l.1.depth").await, Some(40));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_save_keeps_the_deadlines_of_its_fields_and_clears_its_own() {
+    let ([store, _], _nodes) = stores().await;
+    let minute = Duration::from_secs(60);
+    store.set_from("p", &pumps(&[1])[0]).ttl(minute).await.unwrap();
+    store.expire("p.note", minute).await.unwrap();
+    let note = Some("leaks".to_owned());
+    store.set_from("p", &Pump { id: 2, note }).await.unwrap();
+    tokio::time::sleep(2 * minute).await;
+    assert_eq!(store.get_into("p").await.unwrap(), pumps(&[2]).pop());
 }
 
 #[tokio::test]
@@ -100,7 +111,13 @@ async fn a_set_type_and_an_alias_in_an_item_mix_up_nothing() {
         assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[2, 3])));
         assert_eq!(number(&store, "l.#1.depth").await, Some(30));
         store.rename("l.#0.note", "remark").await.unwrap();
-        change(&store, |all| all[0].note = Some("leaks".into())).await;
+        let aliased = store.update("l", |old: Option<Vec<Pump>>| {
+            let mut all = old.unwrap();
+            all[0].note = Some("leaks".into());
+            all
+        });
+        assert_eq!(aliased.await.unwrap_err().kind(), ErrorKind::WrongType);
+        assert_eq!(number(&store, "l.#1.depth").await, Some(30));
     }
 }
 
@@ -116,7 +133,7 @@ async fn a_burst_of_writes_keeps_the_order_of_their_first_polls() {
 }
 
 #[tokio::test]
-async fn writes_that_read_first_keep_the_order_of_their_first_polls() {
+async fn documents_and_appends_keep_the_order_of_their_first_polls() {
     let (stores, _nodes) = stores().await;
     for store in stores {
         let writes = (0..20).flat_map(|id| {
@@ -147,20 +164,19 @@ async fn writes_that_read_first_keep_the_order_of_their_first_polls() {
 }
 
 #[tokio::test]
-async fn the_number_of_a_removed_item_passes_to_no_other() {
+async fn a_number_counts_the_items_that_remain() {
     let (stores, _nodes) = stores().await;
     for store in stores {
         change(&store, |all| all.extend(pumps(&[10, 11, 12, 13, 14]))).await;
-        for item in ["l.0", "l.0", "l.2", "l.#0"] {
+        for item in ["l.0", "l.0", "l.2"] {
             store.remove(item).await.unwrap();
         }
-        store.set_from("l.0.id", &5).await.unwrap_err();
-        store.set("l.3.depth", 7).if_missing().await.unwrap();
-        store.move_to("l.3.depth", "l.4.depth").await.unwrap();
+        store.set_from("l.2.id", &5).await.unwrap_err();
+        store.set("l.0.depth", 7).if_missing().await.unwrap();
+        store.move_to("l.0.depth", "l.1.depth").await.unwrap();
         assert_eq!(number(&store, "l.#1.depth").await, Some(7));
-        assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[13, 14])));
-        store.move_to("l.4", "l.#0").await.unwrap();
-        assert_ne!(number(&store, "l.3.id").await, Some(14));
+        store.move_to("l.1", "l.0").await.unwrap();
+        assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[13, 12])));
 
         let write = store.transaction(Vec::new()).set_from("l", &pumps(&[1]));
         write.set_from("l.0.id", &2).await.unwrap();
@@ -169,7 +185,7 @@ async fn the_number_of_a_removed_item_passes_to_no_other() {
 }
 
 #[tokio::test]
-async fn the_checks_of_a_plan_make_no_transaction_too_large() {
+async fn a_transaction_writes_thousands_of_items_by_their_positions() {
     let ([store, _], _nodes) = stores().await;
     store.set_from("l", &pumps(&[0; 2_100])).await.unwrap();
     let write = (0..2_100).fold(store.transaction(Vec::new()), |write, id| {
