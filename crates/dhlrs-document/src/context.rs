@@ -17,6 +17,8 @@ pub struct Context<'a> {
     pub is_literal: bool,
     /// Whether an update in a replica also writes the unchanged values.
     pub confirms: bool,
+    /// Whether a merge policy applies to the value at a path. It would not apply to a bag.
+    pub has_policy: &'a dyn Fn(&Path<'_>) -> bool,
     pub seed: LabelSeed<'a>,
     /// Whether a bag node has a TTL. `None`: no bag node has one.
     pub has_ttl: Option<&'a dyn Fn(NodeId) -> bool>,
@@ -31,6 +33,7 @@ impl Default for Context<'_> {
             is_batch: false,
             is_literal: false,
             confirms: false,
+            has_policy: &|_| false,
             seed: LabelSeed::default(),
             has_ttl: None,
             is_drafted: &|_| false,

@@ -133,6 +133,11 @@ impl TestReplica {
         let context = Context {
             is_replica: true,
             is_literal,
+            has_policy: &|path| {
+                dhlrs_policy::PolicyBindings::of_root(self.bag.root().attributes())
+                    .policy_at(path)
+                    .is_some()
+            },
             seed: self.label_seed(),
             ..Context::default()
         };

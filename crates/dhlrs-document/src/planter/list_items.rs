@@ -36,7 +36,11 @@ impl<'a> Planter<'a> {
         let list = flat_list(items, stored.unwrap_or_default(), style.is_typed)?;
         let needs_bag = match (old, stored) {
             (Some(old), _) if old.parent().is_none() => true,
-            (_, Some(stored)) => style.context.is_replica && only_adds_or_removes(stored, items),
+            (Some(old), Some(stored)) => {
+                style.context.is_replica
+                    && only_adds_or_removes(stored, items)
+                    && !(style.context.has_policy)(&old.path())
+            }
             // A single value would conflict with the items that other replicas add, and cannot hold metadata.
             (Some(old), None) if marks::items(old).is_some() => {
                 style.context.is_replica

@@ -496,7 +496,11 @@ async fn a_string_keeps_a_decimal_only_as_a_field_that_parses() {
             r#"{"$value":"7.5"}"#,
             json!("7.5"),
         ),
-        ("PATCH /v2/stores/main/a", r#"{"price":"8.50"}"#, json!({"$dec": "8.50"})),
+        (
+            "PATCH /v2/stores/main/a",
+            r#"{"price":"8.50"}"#,
+            json!({"$dec": "8.50"}),
+        ),
         // The stored decimal has the same label, in another bag.
         (
             "PUT /v2/stores/main",

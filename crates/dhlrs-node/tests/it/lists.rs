@@ -91,7 +91,11 @@ async fn a_moved_item_keeps_its_deadline_and_unknown_fields() {
 async fn a_save_keeps_the_deadlines_of_its_fields_and_clears_its_own() {
     let ([store, _], _nodes) = stores().await;
     let minute = Duration::from_secs(60);
-    store.set_from("p", &pumps(&[1])[0]).ttl(minute).await.unwrap();
+    store
+        .set_from("p", &pumps(&[1])[0])
+        .ttl(minute)
+        .await
+        .unwrap();
     store.expire("p.note", minute).await.unwrap();
     let note = Some("leaks".to_owned());
     store.set_from("p", &Pump { id: 2, note }).await.unwrap();

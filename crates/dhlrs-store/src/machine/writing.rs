@@ -3,6 +3,7 @@
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_document::{Context, LabelSeed};
+use dhlrs_policy::PolicyBindings;
 use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::record::Record;
@@ -170,6 +171,11 @@ impl Store {
             is_literal: intent.origin() == WriteOrigin::Forward
                 || intent.extras.contains(&Extra::Literal),
             confirms: intent.extras.contains(&Extra::Confirm),
+            has_policy: &|path| {
+                PolicyBindings::of_root(head.bag.root().attributes())
+                    .policy_at(path)
+                    .is_some()
+            },
             seed: LabelSeed {
                 wall_ms: now.wall_ms,
                 process: self.state.config.node.as_str(),
