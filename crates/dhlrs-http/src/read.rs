@@ -134,12 +134,7 @@ pub(crate) async fn get(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    let search = search::of(
-        &api.node.handle(&target.store),
-        target,
-        parameters,
-        &["files"],
-    )?;
+    let search = search::of(&target.handle(&api.node), target, parameters, &["files"])?;
     parameters.only(&[&OPTIONS[..], &search::OPTIONS].concat())?;
     let wrong = || {
         Failure::usage(
@@ -159,9 +154,7 @@ pub(crate) async fn get(
         )?;
     }
     let note = match (&target.selection, &search) {
-        (Selection::Pattern(pattern), None) => {
-            api.node.handle(&target.store).shard_note(pattern).await
-        }
+        (Selection::Pattern(pattern), None) => target.handle(&api.node).shard_note(pattern).await,
         _ => None,
     };
     let mut found = document(
@@ -200,7 +193,7 @@ pub(crate) async fn document(
     target: &Target,
     reader: &Reader,
 ) -> Result<Document, Failure> {
-    let store = api.node.handle(&target.store);
+    let store = target.handle(&api.node);
     let read = || async {
         let mut json = Spool::new(&api.room);
         if let Some(search) = &reader.search {

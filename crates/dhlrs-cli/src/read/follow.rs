@@ -15,7 +15,7 @@ use crate::output::notes::{note, remark, tell};
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 use crate::process::children::{find_program, input_file};
 use crate::read::export::{loss_lines, with_options};
-use crate::read::rows::{ListNote, bag_json, default_json};
+use crate::read::rows::{bag_json, default_json};
 use crate::read::watch::tell_losses;
 use crate::render::query_value;
 
@@ -127,11 +127,7 @@ async fn pass_on(
     let path = &args.read.target.path;
     let missing = default_json(args.default.as_deref().unwrap_or("null")).1;
     let (mut last_line, mut last_failure) = (None, None);
-    let mut lists = ListNote::new(json);
-    while let Some(read) = follower
-        .next(|rows| line(rows, path, &missing, &mut lists))
-        .await
-    {
+    while let Some(read) = follower.next(|rows| line(rows, path, &missing)).await {
         let line = match read {
             Ok(line) => line?,
             Err(error) => {
@@ -165,14 +161,13 @@ async fn line(
     mut rows: RowStream,
     path: &Path<'_>,
     missing: &str,
-    lists: &mut ListNote,
 ) -> Result<Result<String, Failure>, dhlrs::Error> {
     let line = match rows.next().await? {
         None => None,
         Some(top) if path.query().is_some() => query_value(&top, path.query()),
         Some(top) => match &top.value {
             Some(value) => Some(value_to_json(value)),
-            None => return bag_json(&mut rows, &top, lists).await,
+            None => return bag_json(&mut rows, &top).await,
         },
     };
     Ok(Ok(line.unwrap_or_else(|| missing.to_owned())))

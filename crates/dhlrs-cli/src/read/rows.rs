@@ -4,16 +4,16 @@ use std::io::Write;
 
 use dhlrs::RowStream;
 use dhlrs_bag::Row;
-use dhlrs_bag::formats::{PlainJsonWriter, attributes_to_json, text_to_json, value_to_json};
-use dhlrs_bag::marks::Shape;
+use dhlrs_bag::formats::{JsonDocumentWriter, attributes_to_json, text_to_json, value_to_json};
 use dhlrs_path::{Address, DEPTH_MAX};
 use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
+use tempfile::SpooledTempFile;
 
 use crate::client::Client;
 use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
 use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
-use crate::output::notes::{remark, remark_all};
+use crate::output::notes::remark_all;
 use crate::output::{Output, stdout_failure};
 use crate::read::reports::remark_reports;
 use crate::read::search::remark_notes;
@@ -21,6 +21,9 @@ use crate::read::stores::stores;
 use crate::render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json};
 use crate::values::literal;
 use crate::values::target::ListTarget;
+
+/// The maximum bytes of a list that are buffered in memory until its end is known.
+const SPOOL_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) async fn get(
     client: &Client,
@@ -79,7 +82,6 @@ async fn print(
         changed: top.revision,
         revision: rows.revision(),
     };
-    let mut lists = ListNote::new(json);
     match view.text() {
         // A missing attribute is an error only if exactly one was requested. Otherwise missing attributes are omitted.
         None if asks_attributes => {
@@ -91,17 +93,15 @@ async fn print(
         }
         Some(text) if !json => out.line(&text)?,
         None if !json => {
-            let mut bag = plain_bag(&mut *out)?;
-            lists.check(&top);
+            let mut bag = plain_bag(&mut *out, &top);
             while let Some(row) = rows.next().await? {
-                lists.check(&row);
                 bag.row(&branch_row(row)?).map_err(stdout_failure)?;
             }
             bag.finish(&top.attributes).map_err(stdout_failure)?;
         }
         _ => {
             let bag = match &top.value {
-                None if !asks_attributes => bag_json(&mut rows, &top, &mut lists).await??,
+                None if !asks_attributes => bag_json(&mut rows, &top).await??,
                 _ => format!(r#"{{"$branch":{}}}"#, top.children),
             };
             out.line(&view.json(&bag))?;
@@ -258,45 +258,13 @@ async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> 
     says_why.then(|| refusal.message().to_owned())
 }
 
-/// The note on a list that `get` prints as an object.
-pub(crate) struct ListNote {
-    json: bool,
-    is_printed: bool,
-}
-
-impl ListNote {
-    pub(crate) const fn new(json: bool) -> Self {
-        Self {
-            json,
-            is_printed: false,
-        }
-    }
-
-    fn check(&mut self, row: &ReadRow) {
-        if row.value.is_none()
-            && Shape::of(&row.attributes) == Some(Shape::List)
-            && !std::mem::replace(&mut self.is_printed, true)
-        {
-            remark(
-                "list_as_object",
-                "a list is printed as an object, with the labels of its items as keys",
-                "`dhlrs export` prints lists, also with --follow",
-                self.json,
-            );
-        }
-    }
-}
-
 /// Formats a bag as one line of JSON. An error in the outer `Result` means that the read failed.
 pub(crate) async fn bag_json(
     rows: &mut RowStream,
     top: &ReadRow,
-    lists: &mut ListNote,
 ) -> Result<Result<String, Failure>, dhlrs::Error> {
-    let mut bag = plain_bag(Vec::new());
-    lists.check(top);
+    let mut bag = Ok::<_, Failure>(plain_bag(Vec::new(), top));
     while let Some(row) = rows.next().await? {
-        lists.check(&row);
         bag = bag.and_then(|mut bag| {
             bag.row(&branch_row(row)?).map_err(stdout_failure)?;
             Ok(bag)
@@ -307,9 +275,9 @@ pub(crate) async fn bag_json(
     Ok(finished.map(|(bytes, _)| String::from_utf8_lossy(&bytes).replace('\n', "")))
 }
 
-/// Starts writing a bag as plain JSON.
-fn plain_bag<W: Write>(out: W) -> Result<PlainJsonWriter<W>, Failure> {
-    PlainJsonWriter::begin(out).map_err(stdout_failure)
+/// Starts writing a bag as `export` does.
+fn plain_bag<W: Write>(out: W, top: &ReadRow) -> JsonDocumentWriter<W, SpooledTempFile> {
+    JsonDocumentWriter::new(out, SpooledTempFile::new(SPOOL_BYTES_MAX), None).of(&top.attributes)
 }
 
 /// Converts a row of a read result to a row relative to the addressed bag.

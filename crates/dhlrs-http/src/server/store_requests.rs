@@ -30,7 +30,7 @@ pub(super) enum Resource {
 
 pub(super) async fn execute(
     api: &Arc<Api>,
-    (resource, principal, target): (Resource, &Arc<Principal>, Target),
+    (resource, principal, mut target): (Resource, &Arc<Principal>, Target),
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
@@ -44,6 +44,7 @@ pub(super) async fn execute(
         }
         return Err(unreadable);
     }
+    target.read_by(principal);
     let mut parameters = Parameters::parse(request.uri.query())?;
     if let Some(token) = parameters.take("reach")? {
         api.node.handle(&target.store).reach(&token).await?;

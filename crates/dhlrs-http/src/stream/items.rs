@@ -8,7 +8,7 @@ use std::io::Write;
 
 use dhlrs_bag::ChangeKind;
 use dhlrs_path::Path;
-use dhlrs_wire::{View, WatchedChanges};
+use dhlrs_wire::{RefusalKind, View, WatchedChanges};
 
 use crate::read::items::ItemWriter;
 use crate::request::target::Target;
@@ -34,15 +34,22 @@ pub(crate) async fn entries(
     if items.is_empty() {
         return Ok(Ok(None));
     }
-    let store = api.node.handle(&target.store);
+    let store = target.handle(&api.node);
     let reason = serde_json::json!(changes.meta.reason.as_deref());
     let read = || async {
         let mut out = Spool::new(&api.room);
         let mut separator = '[';
         for path in &items {
             write!(out, "{separator}{{")?;
+            let rows = match store.read(path).view(View::Cached).await {
+                // The item had a numeric label, and is removed.
+                Err(error) if error.refusal() == Some(RefusalKind::BadPosition) => {
+                    store.read(path).view(View::Stored).await?
+                }
+                rows => rows?,
+            };
             let writer = ItemWriter {
-                rows: store.read(path).view(View::Cached).await?,
+                rows,
                 shows_files,
                 out: &mut out,
             };

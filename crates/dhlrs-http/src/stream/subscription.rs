@@ -72,16 +72,18 @@ impl Subscription {
         last: Option<&str>,
     ) -> Result<Events, Failure> {
         let (store, ends_if_away) = (
-            api.node.handle(&target.store),
+            target.handle(&api.node),
             Self::ends_if_away(api, &target, parameters)?,
         );
         let search = search::of(&store, &target, parameters, &["whole", "live", "files"])?;
         let reader = Reader::new(&target, parameters, View::Cached, search)?;
         let (manner, pattern) = Manner::of(&target, &reader, parameters)?;
+        let is_whole = matches!(manner, Manner::States { .. });
         let watch = || {
             store
                 .watch(&pattern)
                 .credit(CREDIT_CHANGES)
+                .covering_positions(is_whole)
                 .ends_if_away(ends_if_away)
         };
         let resumed = match last.and_then(revision_after) {
@@ -145,6 +147,15 @@ impl Subscription {
                     None
                 }
                 WatchEvent::Lagged { .. } => self.restart("gap", self.watch.last_missed()).await?,
+                // The next subscription watches the new list.
+                WatchEvent::Ended(refusal)
+                    if refusal.kind() == RefusalKind::BadPosition
+                        && matches!(self.manner, Manner::States { .. }) =>
+                {
+                    let message =
+                        "a number in the path has become a position in a list: subscribe again";
+                    return Err(Failure::refused(RefusalKind::Unavailable, message));
+                }
                 WatchEvent::Ended(refusal) => return Err(Error::from(refusal).into()),
             };
             if event.is_some() {
@@ -218,7 +229,7 @@ impl Subscription {
         let lists = match lists {
             Some(lists) => lists,
             None => {
-                let store = self.api.node.handle(&self.target.store);
+                let store = self.target.handle(&self.api.node);
                 lists.insert(
                     self.api
                         .rereads
@@ -248,9 +259,8 @@ impl Subscription {
         );
         for (at, path) in changed.iter().enumerate() {
             let target = Target {
-                is_here: self.target.is_here,
-                store: self.target.store.clone(),
                 selection: Selection::Path(path.parse()?),
+                ..self.target.clone()
             };
             let list = document(&self.api, &target, &self.reader).await?;
             write!(

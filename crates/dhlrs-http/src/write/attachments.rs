@@ -94,7 +94,7 @@ pub(crate) async fn download(
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["attachment"])?;
-    let (store, path) = (api.node.handle(&target.store), target.bag_node()?);
+    let (store, path) = (target.handle(&api.node), target.bag_node()?);
     let reading = store
         .get(path)
         .view(View::Stored)

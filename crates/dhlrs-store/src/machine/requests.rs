@@ -23,9 +23,13 @@ impl Store {
         id: RequestId,
         (caller, principal): (&Caller, Option<Arc<Principal>>),
         timeout_ms: u64,
-        request: Request,
+        mut request: Request,
         out: &mut Outputs,
     ) {
+        if let Err(refusal) = self.place_positions(caller, &mut request) {
+            let result = Err(refusal);
+            return out.push(Output::Answer { id, result });
+        }
         let (state, serving) = (&mut self.state, &mut self.serving);
         let answer = |result| Output::Answer { id, result };
         let ask_kind = |store: &mut Self, request, out: &mut Outputs| {

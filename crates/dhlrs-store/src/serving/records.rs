@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Value, Visited, marks};
+use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Value, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
 use crate::port::Revised;
@@ -18,7 +18,7 @@ pub const STAMP: &str = "at";
 pub struct NodeRecord {
     /// The path of the node.
     pub path: Path<'static>,
-    /// The value of the node as JSON. A branch is an object, without attributes. `None`: the node was removed.
+    /// The value of the node as JSON. A branch is an object or an array, without attributes. `None`: the node was removed.
     pub body: Option<String>,
 }
 
@@ -28,7 +28,6 @@ pub struct Recorded {
     pattern: Pattern,
     /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars of any depth.
     depth: Option<usize>,
-    has_lists: bool,
     counts_stamps: bool,
 }
 
@@ -40,17 +39,8 @@ impl Recorded {
         Self {
             pattern: pattern.without_query(),
             depth: (!is_deep).then(|| pattern.steps().count()),
-            has_lists: false,
             counts_stamps: false,
         }
-    }
-
-    /// Writes a bag as a list if it is marked as a list, or if its labels are `0`, `1`, `2` … and it contains a
-    /// non-scalar item.
-    #[must_use]
-    pub const fn with_lists(mut self, has_lists: bool) -> Self {
-        self.has_lists = has_lists;
-        self
     }
 
     /// Gives a matching node a record when it, or a node in it, gets a new timestamp in the attribute `at`.
@@ -58,14 +48,6 @@ impl Recorded {
     pub const fn with_stamps(mut self, counts_stamps: bool) -> Self {
         self.counts_stamps = counts_stamps;
         self
-    }
-
-    /// Whether a record would show this bag as an object, although it is a list.
-    pub(crate) fn flattens(&self, bag: BagNode<'_>) -> bool {
-        !self.has_lists
-            && self.depth.is_some()
-            && bag.stored_len() > 0
-            && (marks::is_marked_list(bag) || bag.child("0").is_some_and(|item| item.is_bag()))
     }
 
     /// Whether a path is at or below a node that gets records.
@@ -152,12 +134,11 @@ impl Recorded {
         let node = tree.stored_node(path)?;
         match (node.stored_value(), self.depth) {
             (Some(value), _) => Some(value_to_json(value)),
-            (None, Some(_)) if self.has_lists => {
+            (None, Some(_)) => {
                 let mut text = String::new();
-                push_with_lists(&node, &mut text);
+                push_json(&node, &mut text);
                 Some(text)
             }
-            (None, Some(_)) => Some(object(&node)),
             (None, None) => None,
         }
     }
@@ -224,56 +205,25 @@ impl Paths {
     }
 }
 
-/// Returns a branch as one line of JSON.
-fn object(node: &BagNode<'_>) -> String {
-    let mut text = String::from("{");
-    let mut depth = 0;
-    for Visited { depth: level, node } in node.stored_walk().in_list_order() {
-        while depth > usize::from(level) {
-            text.push('}');
-            depth -= 1;
-        }
-        if !text.ends_with('{') {
-            text.push(',');
-        }
-        text.push_str(&text_to_json(node.label().as_str()));
-        text.push(':');
-        match node.stored_value() {
-            Some(value) => text.push_str(&value_to_json(value)),
-            None => {
-                text.push('{');
-                depth += 1;
-            }
-        }
-    }
-    (0..=depth).for_each(|_| text.push('}'));
-    text
-}
-
 /// A path has at most 64 steps, which bounds the recursion.
-fn push_with_lists(node: &BagNode<'_>, text: &mut String) {
+fn push_json(node: &BagNode<'_>, text: &mut String) {
     if let Some(value) = node.stored_value() {
         return text.push_str(&value_to_json(value));
     }
-    let is_numbered = (stored_children(node).enumerate())
-        .all(|(at, child)| child.label().as_str() == at.to_string());
-    let is_nested = |child: BagNode<'_>| {
-        child
-            .stored_value()
-            .is_none_or(|value| value.as_list().is_some())
-    };
-    let is_list =
-        marks::is_marked_list(*node) || is_numbered && stored_children(node).any(is_nested);
+    let is_list = marks::items(*node).is_some();
     text.push(if is_list { '[' } else { '{' });
     for (at, child) in stored_children(node).enumerate() {
         if at > 0 {
             text.push(',');
         }
         if !is_list {
-            text.push_str(&text_to_json(child.label().as_str()));
+            text.push_str(&text_to_json(marks::key_of(
+                child.label(),
+                child.attributes(),
+            )));
             text.push(':');
         }
-        push_with_lists(&child, text);
+        push_json(&child, text);
     }
     text.push(if is_list { ']' } else { '}' });
 }

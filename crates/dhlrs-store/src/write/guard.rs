@@ -90,12 +90,13 @@ impl Guards<'_> {
         self.check_revision(since.incarnation, since.number)?;
         let placed = marks::by_numbers(&self.state.head.bag, path);
         let path = placed.as_ref().unwrap_or(path).without_query();
+        // An item of a list of scalars has the revision of its list.
+        let list = marks::scalar_at(&self.state.head.bag, &path).and(path.parent());
+        let path = list.unwrap_or_else(|| path.borrowed());
         let since = since.number;
         // Like `#N`, a list item's number may have referred to another item at the earlier revision.
         let is_renumbered = |node: BagNode<'_>| {
-            let mut lists = node
-                .ancestors()
-                .filter(|bag| bag.attribute(marks::NUMBERS).is_some());
+            let mut lists = node.ancestors().filter(|bag| marks::has_positions(*bag));
             placed.is_some() && lists.any(|list| list.revision() > since)
         };
         let Some(node) = self.state.head.bag.stored_node(&path) else {
