@@ -25,6 +25,7 @@ impl Attempt<'_> {
     }
 
     pub(crate) fn remove(&mut self, id: NodeId) -> Result<(), IntentError> {
+        let node = self.home(id)?;
         let mut unseen = self.unseen;
         if self.removes_whole
             && self
@@ -33,11 +34,10 @@ impl Attempt<'_> {
                 .is_some_and(|node| self.is_record(node))
         {
             unseen = OnConcurrentWrite::Remove;
-            self.fresh.retired.insert(id);
+            self.fresh.retired.insert(node.id());
         } else {
             self.remove_records_in(id)?;
         }
-        let node = self.home(id)?;
         self.push(TreeOp::Remove { node, unseen })
     }
 
@@ -102,7 +102,19 @@ impl Attempt<'_> {
         })
     }
 
+    /// Whether this attempt has made the bag node from an item of a list of scalars. Another replica that converts the list
+    /// makes the same bag node, so the removal must cover that replica's events too.
+    fn is_converted_item(&self, node: BagNode<'_>) -> bool {
+        self.is_made(node.id())
+            && node.depth() < DEPTH_MAX
+            && node.stored_value().is_some()
+            && marks::is_first_label(node.label())
+    }
+
     fn is_record(&self, node: BagNode<'_>) -> bool {
+        if self.is_converted_item(node) {
+            return true;
+        }
         let tree = &self.reducer.head.tree;
         let is_item = node.parent().is_some_and(marks::is_marked_list);
         (is_item || node.is_bag())

@@ -59,7 +59,31 @@ impl<'a> Removal<'a> {
                 .filter(|(cell, rank)| self.overrules(node, *cell, &rank.dot()));
             edits.extend(overruled.map(|(_, rank)| *rank));
         }
+        for conversion in self.conversions() {
+            edits.remove(conversion);
+        }
         edits
+    }
+
+    /// Returns the events by which replicas have made the record from an item of a list of scalars. Each replica does that
+    /// before its first change to the list, so they are no edits.
+    fn conversions(&self) -> Vec<&'a Rank> {
+        let label = self.record.label();
+        let is_original = |value| {
+            label
+                .as_ref()
+                .is_some_and(|label| marks::is_label_of(label, value))
+        };
+        let writes = self.record.cells.get(&Cell::Scalar).iter();
+        let mut events = Vec::from_iter(
+            writes
+                .filter(|(_, value)| is_original(value))
+                .map(|(rank, _)| rank),
+        );
+        if !events.is_empty() {
+            events.extend(self.record.origin.assertions().iter());
+        }
+        events
     }
 
     fn overrules(&self, node: &Node, cell: Option<&Cell>, event: &EventDot) -> bool {
