@@ -48,6 +48,8 @@ pub enum Input {
         timeout_ms: u64,
         /// Whether the caller specified no timeout. If so, a long read of a local store may exceed the default timeout.
         is_default_timeout: bool,
+        /// The caller whose scopes apply to positions in lists. `None`: this process asks for itself.
+        principal: Option<Arc<Principal>>,
     },
     /// Writes to a local or remote store. Each write is applied at most once, and in the order of the calls.
     Write {
@@ -69,6 +71,8 @@ pub enum Input {
         /// Whether the stream ends, instead of resuming, when its node is unreachable or is a member without a leader.
         ends_if_away: bool,
         timeout_ms: u64,
+        /// The caller whose scopes apply to positions in lists. `None`: this process asks for itself.
+        principal: Option<Arc<Principal>>,
     },
     /// Opens a live query's stream of notices. The stream resumes like a watch, and sends a notice after resuming.
     WatchSearch {

@@ -88,6 +88,8 @@ struct NewRequest {
     is_of_admin: bool,
     /// The keys on the route so far that need a grant, if the store has a root key.
     senders: Vec<PublicKey>,
+    /// See [`RequestMessage::numbered_scopes`](dhlrs_wire::RequestMessage::numbered_scopes).
+    numbered_scopes: Vec<dhlrs_path::Path<'static>>,
     /// Number of processes that the request may still pass through.
     hops: u8,
     body: Request,
@@ -114,19 +116,21 @@ impl Router<'_> {
         timeout_ms: u64,
     ) {
         let (node, store) = (target.node().clone(), Some(target.store().clone()));
-        self.request_at(origin.into(), node, store, request, timeout_ms);
+        self.request_at(None, origin.into(), node, store, request, timeout_ms);
     }
 
     /// Like [`request`](Self::request). Without a store, the process itself gets the request.
     pub(crate) fn request_at(
         &mut self,
+        principal: Option<Arc<Principal>>,
         origin: Origin,
         target: NodeName,
         store: Option<StoreName>,
         request: Request,
         timeout_ms: u64,
     ) {
-        self.dispatch(self.own_request(origin, target, store, request, timeout_ms));
+        let own = self.own_request(origin, target, store, request, timeout_ms);
+        self.dispatch(NewRequest { principal, ..own });
     }
 
     /// Like [`request`](Self::request), for a caller whose rights this process has checked.
@@ -139,8 +143,7 @@ impl Router<'_> {
         timeout_ms: u64,
     ) {
         let (node, store) = (target.node().clone(), Some(target.store().clone()));
-        let own = self.own_request(origin, node, store, request, timeout_ms);
-        self.dispatch(NewRequest { principal, ..own });
+        self.request_at(principal, origin, node, store, request, timeout_ms);
     }
 
     fn own_request(
@@ -170,6 +173,7 @@ impl Router<'_> {
             is_of_neighbour: false,
             is_of_admin: false,
             senders: Vec::new(),
+            numbered_scopes: Vec::new(),
             hops: HOPS_MAX,
             body: request,
             timeout_ms,

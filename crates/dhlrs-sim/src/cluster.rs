@@ -368,6 +368,7 @@ impl Cluster {
     /// Starts a watch, as a node's application code would.
     pub fn watch(&mut self, node: NodeIndex, target: &str, watch: Watch) -> CallId {
         self.call_store(node, target, |call, target| Input::Watch {
+            principal: None,
             ends_if_away: false,
             call,
             target,
@@ -402,6 +403,7 @@ impl Cluster {
         let call = self.calls.begin(node);
         let local = Input::Request {
             is_default_timeout: false,
+            principal: None,
             call,
             node: target.clone(),
             store: store.and_then(|store| store.parse().ok()),

@@ -1,10 +1,14 @@
 //! Request ids and callers.
 
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Tree, marks};
 use dhlrs_feed::FeedId;
 use dhlrs_identity::PublicKey;
-use dhlrs_path::NodeName;
+use dhlrs_path::{NodeName, Path};
 use dhlrs_wire::{
-    AttributionsWanted, ControlRequest, DraftsRequest, HistoryCursor, HistoryRequest, Read,
+    AttributionsWanted, ControlRequest, DraftsRequest, HistoryCursor, HistoryRequest, Intent, Read,
+    Refusal, RefusalKind,
 };
 
 /// Identifies a request within the process. The process chooses the id when it submits the request, and never reuses
@@ -28,6 +32,8 @@ pub struct Caller {
     pub is_neighbour: bool,
     /// Whether the caller is an admin of the node.
     pub is_here: bool,
+    /// The caller's scopes that admit the request and contain a number. Such a number is a label, never a position.
+    pub numbered_scopes: Vec<Path<'static>>,
 }
 
 impl Caller {
@@ -39,8 +45,59 @@ impl Caller {
             neighbour: None,
             is_neighbour: false,
             is_here: true,
+            numbered_scopes: Vec::new(),
         }
     }
+
+    /// Refuses a read if one of the caller's scopes would select a list item by its position. The root of `tree` is at
+    /// the path `base` of the store.
+    pub(crate) fn check_read(&self, tree: &Tree, base: &Path<'_>) -> Result<(), Refusal> {
+        let mut scopes = self.numbered_scopes.iter();
+        let has_position = |scope: &&Path<'_>| {
+            let rest = scope.strip_prefix(base);
+            rest.is_some_and(|rest| {
+                marks::list_along(tree, &rest).is_some()
+                    || enters_resolved_list(tree, &rest, !base.is_root())
+            })
+        };
+        match scopes.find(has_position) {
+            Some(scope) => Err(position_in_scope(RefusalKind::Denied, scope)),
+            None => Ok(()),
+        }
+    }
+
+    /// Like [`check_read`](Self::check_read), for a write. The kind of the refusal is not `Denied`, because a sender takes
+    /// that kind to mean that the write has used no session counter.
+    pub(crate) fn check_write(&self, tree: &Tree, intent: &Intent) -> Result<(), Refusal> {
+        let scopes = self.numbered_scopes.iter();
+        let scopes = scopes.filter(|scope| marks::list_along(tree, scope).is_some());
+        let scopes = BTreeSet::from_iter(scopes.map(Path::as_str));
+        // The other writes of the same request may have other scopes.
+        for path in intent.paths().take_while(|_| !scopes.is_empty()) {
+            let mut heads = (1..=path.depth()).map(|depth| path.head(depth));
+            if let Some(scope) = heads.find(|head| scopes.contains(head.without_query().as_str())) {
+                return Err(position_in_scope(RefusalKind::BadPosition, &scope));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a number of the path is a label in a list that a resolver has returned. Those labels are mere positions.
+fn enters_resolved_list(tree: &Tree, path: &Path<'_>, is_result: bool) -> bool {
+    let numbers = path
+        .step_texts()
+        .enumerate()
+        .filter(|(_, step)| marks::is_number(step));
+    let mut bags = numbers.filter_map(|(depth, _)| tree.node(&path.head(depth)));
+    bags.any(|bag| (is_result || bag.has_overlay()) && marks::items(bag).is_some())
+}
+
+fn position_in_scope(kind: RefusalKind, scope: &Path<'_>) -> Refusal {
+    let message = format!(
+        "the scope `{scope}` has a number that is a position in a list, and a scope never selects an item by position: store the records in an object"
+    );
+    Refusal::new(kind, message)
 }
 
 /// A request whose answer depends on the kind of the store.

@@ -98,6 +98,7 @@ impl Shared {
             request,
             timeout_ms: TIMEOUT_MS,
             is_default_timeout: false,
+            principal: None,
         });
         Ok(self.until(|process| process.answers.remove(&call)).await?)
     }
@@ -118,6 +119,7 @@ impl Shared {
             request,
             timeout_ms: TIMEOUT_MS,
             is_default_timeout: false,
+            principal: None,
         });
         self.until(|process| match process.answers.remove(&call) {
             None if process.base.is_none() => {

@@ -211,18 +211,20 @@ impl<'a> RequestFacts<'a> {
             }
             RequestScope::Matching(pattern)
             | RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
-            RequestScope::Intents(intents) => {
-                let extras = intents.iter().flat_map(|intent| &intent.extras);
-                let edits = intents.iter().flat_map(|intent| &intent.edits);
-                // Emitted events affect a custom reducer's tree, which has no path in the store.
-                let emits = intents.iter().any(|intent| !intent.emitted.is_empty());
-                edits
-                    .flat_map(edit_paths)
-                    .chain(extras.filter_map(extra_path))
-                    .chain(emits.then_some(Path::ROOT))
-                    .collect()
-            }
+            RequestScope::Intents(intents) => intents.iter().flat_map(Intent::paths).collect(),
         }
+    }
+}
+
+impl Intent {
+    /// Returns the roots of the subtrees that the write may read or change.
+    pub fn paths(&self) -> impl Iterator<Item = Path<'_>> {
+        // Emitted events affect a custom reducer's tree, which has no path in the store.
+        let emitted = (!self.emitted.is_empty()).then_some(Path::ROOT);
+        let edits = self.edits.iter().flat_map(edit_paths);
+        edits
+            .chain(self.extras.iter().filter_map(extra_path))
+            .chain(emitted)
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Content, Label, Row};
 use dhlrs_path::{Address, DEPTH_MAX, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError, ResolveErrorKind};
@@ -162,7 +163,13 @@ fn content(reading: Reading) -> Result<Content, ResolveError> {
         ResolveError::new(ResolveErrorKind::Failed, &message)
     };
     let mut branch = Vec::new();
-    for row in rows {
+    // A result cannot carry the mark of a list, so only the labels 0, 1, 2 … make it read as one.
+    let is_list = Shape::of(&top.attributes) == Some(Shape::List);
+    let mut positions = 0_u64..;
+    for mut row in rows {
+        if is_list && row.depth == 1 && marks::is_item(&row.name) {
+            row.name = positions.next().unwrap_or_default().to_string();
+        }
         let label = Label::new(&row.name).map_err(|error| malformed(&error))?;
         let ReadRow {
             depth,

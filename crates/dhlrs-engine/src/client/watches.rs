@@ -1,8 +1,10 @@
 //! Watches by this process's own code. After a lost link, a watch resumes after the last revision that it has delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_path::StoreAddress;
+use dhlrs_wire::access::Principal;
 use dhlrs_wire::{
     Answer, Delivery, LiveSearch, Refusal, RefusalKind, Reply, Request, Revision, Watch,
 };
@@ -51,11 +53,12 @@ impl Watches {
         router: &mut Router<'_>,
         call: CallId,
         target: StoreAddress,
-        (watch, ends_if_away): (Watch, bool),
+        (watch, ends_if_away, principal): (Watch, bool, Option<Arc<Principal>>),
         timeout_ms: u64,
     ) {
         let request = Request::Watch(Box::new(watch.clone()));
-        let stream = Stream::new(target, watch, ends_if_away);
+        let mut stream = Stream::new(target, watch, ends_if_away);
+        stream.principal = principal;
         self.open(router, call, stream, request, timeout_ms);
     }
 
@@ -81,8 +84,9 @@ impl Watches {
         timeout_ms: u64,
     ) {
         let resumes = false;
-        router.request(
-            Requester::Watch { call, resumes },
+        router.request_for(
+            stream.principal.clone(),
+            Requester::Watch { call, resumes }.into(),
             &stream.target,
             request,
             timeout_ms,
@@ -250,7 +254,13 @@ impl Watches {
                 };
                 let watch = Request::Watch(Box::new(stream.resume()));
                 let request = stream.live.clone().map_or(watch, Request::WatchSearch);
-                router.request(requester, &stream.target, request, RESUME_TIMEOUT_MS);
+                router.request_for(
+                    stream.principal.clone(),
+                    requester.into(),
+                    &stream.target,
+                    request,
+                    RESUME_TIMEOUT_MS,
+                );
             }
             stream.retry_at_ms.is_some()
         });

@@ -69,8 +69,16 @@ impl Step<'_> {
                 request,
                 timeout_ms,
                 is_default_timeout,
+                principal,
             } => {
-                router.request_at(Origin::Call(call), node, store, request, timeout_ms);
+                router.request_at(
+                    principal,
+                    Origin::Call(call),
+                    node,
+                    store,
+                    request,
+                    timeout_ms,
+                );
                 if is_default_timeout {
                     router.allow_prolonging(call);
                 }
@@ -94,9 +102,14 @@ impl Step<'_> {
                 watch,
                 ends_if_away,
                 timeout_ms,
-            } => self
-                .watches
-                .begin(router, call, target, (watch, ends_if_away), timeout_ms),
+                principal,
+            } => self.watches.begin(
+                router,
+                call,
+                target,
+                (watch, ends_if_away, principal),
+                timeout_ms,
+            ),
             Input::WatchSearch {
                 call,
                 target,

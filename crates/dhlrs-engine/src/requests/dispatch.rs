@@ -1,5 +1,6 @@
 //! Finds the destination that answers a request, and passes the request to it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_identity::PublicKey;
@@ -7,9 +8,10 @@ use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
+use dhlrs_wire::access::Right;
 use dhlrs_wire::{
-    BlobRequest, ClaimedPrincipal, Message, Refusal, RefusalKind, Request, RequestMessage,
-    RequestTarget,
+    BlobRequest, ClaimedPrincipal, Message, Refusal, RefusalKind, Request, RequestEffect,
+    RequestMessage, RequestTarget,
 };
 
 use crate::port::CallId;
@@ -26,11 +28,36 @@ const LONG_READ_MS_MAX: u64 = 300_000;
 
 impl Router<'_> {
     pub(super) fn dispatch(&mut self, mut request: NewRequest) {
+        self.add_numbered_scopes(&mut request);
         match self.next_hop(&mut request) {
             Ok(Some((peer, binding))) => self.pass_on(request, &peer, binding),
             Ok(None) => self.execute(request),
             Err(refusal) => self.answer(request.origin, Err(refusal)),
         }
+    }
+
+    /// Only this process knows the caller's rights, and only the store knows its lists.
+    fn add_numbered_scopes(&self, request: &mut NewRequest) {
+        let (Some(principal), Some(store)) = (&request.principal, &request.store) else {
+            return;
+        };
+        let facts = request.body.facts();
+        let right = if facts.effect == RequestEffect::Reads {
+            Right::Read
+        } else {
+            Right::Write
+        };
+        let scope = principal.scope(right, self.answers_to(&request.target));
+        if scope.has_all_stores() {
+            return;
+        }
+        let paths = facts.paths();
+        let numbered = paths
+            .iter()
+            .filter_map(|path| scope.numbered_scope(store, path));
+        request
+            .numbered_scopes
+            .extend(BTreeSet::from_iter(numbered));
     }
 
     /// Returns the neighbour that gets a request. `None`: this process executes the request. A follower readdresses
@@ -121,6 +148,7 @@ impl Router<'_> {
             timeout_ms: u32::try_from(request.timeout_ms).unwrap_or(u32::MAX),
             principal,
             senders: request.senders,
+            numbered_scopes: request.numbered_scopes,
             request: request.body,
         };
         self.send(peer, Message::Request(Box::new(message)));
@@ -150,6 +178,7 @@ impl Router<'_> {
             neighbour: self.neighbour_key(&origin, name),
             is_neighbour: new.is_of_neighbour,
             is_here: new.is_of_admin,
+            numbered_scopes: new.numbered_scopes,
         };
         let decision = self.decision_line(&origin, &request);
         let id = self.register(origin, place, facts.is_write(), timeout_ms);

@@ -287,3 +287,35 @@ fn a_withdrawn_right_ends_its_streams_and_its_copy() {
         assert!(!net.has_received("afterwards"));
     }
 }
+
+#[test]
+fn the_number_in_a_scope_is_no_position_here_or_behind_a_relay() {
+    for (scope, may) in [("STORE-SECRET/l.0", false), ("STORE-SECRET/l", true)] {
+        let mut net = Net::new("guest/main", &format!(" write nodes {scope}"));
+        for to in [GATE, FAR] {
+            let list = dhlrs_bag::List::new(vec!["item".into()]).unwrap();
+            net.write(
+                to,
+                "STORE-SECRET",
+                Edit::set(path("l"), dhlrs_bag::Value::from(list)),
+            );
+            let before = net.tree(to, "STORE-SECRET", "l");
+            let item = || Selection::Path(path("l.0"));
+            let answer = net.ask(
+                GUEST,
+                to,
+                Some("STORE-SECRET"),
+                read(item(), ReadTree::Present),
+            );
+            assert_eq!(refusal(&answer), (!may).then_some(RefusalKind::Denied));
+            let answer = net.ask(GUEST, to, Some("STORE-SECRET"), watch(item()));
+            assert_eq!(refusal(&answer) == Some(RefusalKind::Denied), !may);
+
+            let session = net.session(GUEST, to, "STORE-SECRET");
+            let write = Request::write(intent(session, set("l.0", "mine")));
+            let answer = net.ask(GUEST, to, Some("STORE-SECRET"), write);
+            assert_eq!(refusal(&answer), (!may).then_some(RefusalKind::BadPosition));
+            assert_eq!(net.tree(to, "STORE-SECRET", "l") != before, may);
+        }
+    }
+}

@@ -158,6 +158,7 @@ impl Wires {
         let call = CallId(self.last);
         let input = Input::Request {
             is_default_timeout: false,
+            principal: None,
             call,
             node: name(target),
             store: Some("field".parse().unwrap()),

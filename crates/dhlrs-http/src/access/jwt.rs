@@ -154,8 +154,8 @@ impl Jwt {
     }
 
     /// Verifies a token. If the signing key may be new, waits for the next fetch of the JWKS.
-    pub(crate) async fn user_of(&self, node: &NodeHandle, token: &[u8]) -> Result<User, Failure> {
-        User::new(node, self.verify(token).await?).await
+    pub(crate) async fn user_of(&self, token: &[u8]) -> Result<User, Failure> {
+        User::new(self.verify(token).await?)
     }
 
     async fn verify(&self, token: &[u8]) -> Result<Verified, Failure> {
@@ -177,11 +177,7 @@ impl Jwt {
 
     /// Returns the principal of a token, and why each other line of rights does not apply. Instead of a token, `text` can
     /// be the subject of a valid one, or its claims as a JSON object.
-    pub(crate) async fn explain(
-        &self,
-        node: &NodeHandle,
-        text: &str,
-    ) -> Result<(Principal, Vec<String>), String> {
+    pub(crate) async fn explain(&self, text: &str) -> Result<(Principal, Vec<String>), String> {
         let claims = if text.starts_with('{') {
             serde_json::from_str(text)
                 .map_err(|why| format!("the claims are not valid JSON: {why}"))?
@@ -196,8 +192,7 @@ impl Jwt {
         let settings = self.trust().settings;
         for line in &settings.lines {
             match line
-                .permit(node, Claims::new(&claims, &settings.trusted))
-                .await
+                .permit(Claims::new(&claims, &settings.trusted))
                 .map_err(|failure| failure.message)?
             {
                 Ok(permit) => permits.push(permit),

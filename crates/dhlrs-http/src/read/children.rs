@@ -28,7 +28,7 @@ pub(crate) async fn children(
     let (path, limit, store) = (
         target.bag_node()?,
         limit(parameters)?,
-        api.node.handle(&target.store),
+        target.handle(&api.node),
     );
     let after = parameters.text("after").filter(|_| limit > 0);
     let is_searched = limit > 0 && can_be_searched(&store, path).await?;

@@ -1,10 +1,12 @@
 //! Parses the path of a URL into an address.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
-use dhlrs_node::IntoSelection;
+use dhlrs_node::{IntoSelection, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_wire::Selection;
+use dhlrs_wire::access::{Principal, Right};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::response::failure::Failure;
@@ -26,6 +28,8 @@ pub(crate) struct Target {
     /// Whether the store is at this node.
     pub(crate) is_here: bool,
     pub(crate) selection: Selection,
+    /// The caller and its scope for this URL, if that scope has a number. The store must not take it for a position.
+    pub(crate) scoped: Option<(Arc<Principal>, Path<'static>)>,
 }
 
 impl Target {
@@ -49,6 +53,7 @@ impl Target {
             is_here: store.node() == here,
             store,
             selection,
+            scoped: None,
         })
     }
 
@@ -57,8 +62,25 @@ impl Target {
         Ok(Self {
             store: store.clone(),
             is_here: true,
+            scoped: None,
             selection: joined(with_encoded_slashes(url_path).split('/'))?.into_selection()?,
         })
+    }
+
+    /// Notes the caller that reads the URL.
+    pub(crate) fn read_by(&mut self, principal: &Arc<Principal>) {
+        let readable = principal.scope(Right::Read, self.is_here);
+        let scope = readable.numbered_scope(self.store.store(), &self.prefix());
+        self.scoped = scope.map(|scope| (principal.clone(), scope));
+    }
+
+    /// Returns the handle through which the caller reads the store.
+    pub(crate) fn handle(&self, node: &NodeHandle) -> StoreHandle {
+        let store = node.handle(&self.store);
+        match &self.scoped {
+            Some((principal, _)) => store.attributed_to(principal.clone()),
+            None => store,
+        }
     }
 
     /// Returns the common path prefix of all bag nodes that the URL refers to.

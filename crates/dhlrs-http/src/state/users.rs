@@ -89,7 +89,7 @@ impl Users {
             return Err(no_token());
         };
         self.start_fetching();
-        let user = Arc::new(self.jwt.user_of(&self.node, token).await?);
+        let user = Arc::new(self.jwt.user_of(token).await?);
         request.extensions.insert(user.clone());
         self.charge(request)?;
         Ok(user.principal.clone())

@@ -36,7 +36,7 @@ struct Wanted {
 
 pub(crate) async fn open(
     api: &Arc<Api>,
-    principal: &Principal,
+    principal: &Arc<Principal>,
     request: &Parts,
     parameters: &Parameters,
     body: Body,
@@ -82,7 +82,11 @@ pub(crate) async fn open(
     ))
 }
 
-fn parse(api: &Api, principal: &Principal, url: &str) -> Result<(Target, Parameters), Failure> {
+fn parse(
+    api: &Api,
+    principal: &Arc<Principal>,
+    url: &str,
+) -> Result<(Target, Parameters), Failure> {
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let segments = Vec::from_iter(path.strip_prefix(V2).unwrap_or_default().split('/').take(6));
     if !matches!(
@@ -93,7 +97,8 @@ fn parse(api: &Api, principal: &Principal, url: &str) -> Result<(Target, Paramet
             "each subscribed URL must begin with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
         ));
     }
-    let target = access::target(principal, path, api.node.name())?;
+    let mut target = access::target(principal, path, api.node.name())?;
+    target.read_by(principal);
     access::check_place(principal, Right::Read, &target, &target.prefix())?;
     Ok((target, Parameters::parse(Some(query))?))
 }

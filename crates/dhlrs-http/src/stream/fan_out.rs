@@ -103,13 +103,17 @@ impl Followed {
 
     fn share(&self, events: Events, last: Revision) -> Source {
         let Target {
-            store, selection, ..
+            store,
+            selection,
+            scoped,
+            ..
         } = &self.target;
         let selection = match selection {
             Selection::Path(path) => path.as_str(),
             Selection::Pattern(pattern) => pattern.as_str(),
         };
-        let url = format!("{store} {selection:?} {:?}", self.parameters);
+        let scope = scoped.as_ref().map(|(_, scope)| scope.as_str());
+        let url = format!("{store} {selection:?} {scope:?} {:?}", self.parameters);
         self.api
             .broadcasts
             .join(url, events, last)

@@ -19,9 +19,8 @@ pub(crate) async fn time_to_live(
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["ttl"])?;
-    let left = api
-        .node
-        .handle(&target.store)
+    let left = target
+        .handle(&api.node)
         .time_to_live(target.bag_node()?)
         .await?;
     Ok(json_answer(

@@ -139,6 +139,7 @@ impl Shared {
             request,
             timeout_ms,
             is_default_timeout: false,
+            principal: None,
         })
         .await
     }

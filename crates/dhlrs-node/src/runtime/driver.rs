@@ -369,6 +369,7 @@ impl Driver {
                 request,
                 timeout_ms,
                 is_default_timeout: false,
+                principal: None,
             });
         }
         for (call, changes) in raised.credit {

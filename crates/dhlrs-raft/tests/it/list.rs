@@ -271,6 +271,7 @@ impl World {
             let (node, request) = ("shop/any".parse().unwrap(), get(&write.to_string()));
             let request = Input::Request {
                 is_default_timeout: false,
+                principal: None,
                 call: CallId(call),
                 node,
                 store: Some(store()),
@@ -310,6 +311,7 @@ impl World {
             request: Request::Status { is_detailed: true },
             timeout_ms: 1,
             is_default_timeout: false,
+            principal: None,
         };
         let now = self.now(at);
         let mut outputs = Vec::new();

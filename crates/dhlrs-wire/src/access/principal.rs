@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use dhlrs_bag::marks;
 use dhlrs_path::{Path, StoreName};
 use serde::{Deserialize, Serialize};
 
@@ -131,6 +132,25 @@ impl<'a> AccessScope<'a> {
     #[must_use]
     pub fn covers(self, store: &StoreName, path: &Path<'_>) -> bool {
         self.permit_for(store, path).is_some()
+    }
+
+    /// Returns the scope that admits a path, up to its last number. In a list that number would be a position, which no
+    /// scope may select. `None`: the widest scope that admits the path has no number.
+    #[must_use]
+    pub fn numbered_scope(self, store: &StoreName, path: &Path<'_>) -> Option<Path<'static>> {
+        if self.has_all_stores() {
+            return None;
+        }
+        let admitting = self
+            .places_in(store.as_str())
+            .filter(|place| path.starts_with(place));
+        let widest = admitting.min_by_key(|place| place.depth())?;
+        let numbers = widest
+            .step_texts()
+            .enumerate()
+            .filter(|(_, step)| marks::is_number(step));
+        let (last, _) = numbers.last()?;
+        Some(widest.head(last + 1).into_owned())
     }
 
     /// Checks the paths of a request. A request without paths needs access to some part of the store.

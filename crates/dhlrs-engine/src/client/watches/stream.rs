@@ -1,8 +1,11 @@
 //! One stream of a watch: its progress, the request that resumes it, and the removal of changes that were already delivered.
 
+use std::sync::Arc;
+
 use dhlrs_bag::ChangeKind;
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
+use dhlrs_wire::access::Principal;
 use dhlrs_wire::{
     Delivery, Kinds, LiveSearch, RefusalKind, Revision, RevisionFrom, Selection, Watch,
     WatchedChanges,
@@ -15,6 +18,8 @@ const RETRY_MS_MAX: u64 = 5_000;
 pub(super) struct Stream {
     pub(super) target: StoreAddress,
     pub(super) watch: Watch,
+    /// The caller for whom this process watches. `None`: the process itself.
+    pub(super) principal: Option<Arc<Principal>>,
     /// The live query, if any, whose notices replace the changes of `watch`.
     pub(super) live: Option<Box<LiveSearch>>,
     pub(super) ends_if_away: bool,
@@ -40,6 +45,7 @@ impl Stream {
         Self {
             target,
             watch,
+            principal: None,
             live: None,
             ends_if_away,
             debt: 0,

@@ -168,6 +168,7 @@ impl Net {
             from,
             match (request, store) {
                 (Request::Watch(watch), Some(store)) => Input::Watch {
+                    principal: None,
                     call,
                     target: dhlrs_path::StoreAddress::new(node, store),
                     watch: *watch,
@@ -181,6 +182,7 @@ impl Net {
                     request,
                     timeout_ms,
                     is_default_timeout: false,
+                    principal: None,
                 },
             },
         );

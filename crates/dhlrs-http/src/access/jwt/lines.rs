@@ -5,12 +5,9 @@
 
 use std::fmt;
 
-use dhlrs_bag::marks::{self, Shape};
-use dhlrs_node::{ErrorKind, NodeHandle};
-use dhlrs_path::{Path, StoreAddress};
+use dhlrs_path::Path;
 use dhlrs_rules::ClaimCondition;
 use dhlrs_wire::access::{Permit, PermitPlace};
-use dhlrs_wire::{RefusalKind, View};
 
 use crate::access::jwt::claims::{Claims, labels_of, operand_of};
 use crate::response::failure::Failure;
@@ -84,11 +81,7 @@ impl Line {
     }
 
     /// Returns the rights that the line gives a token with these claims.
-    pub(super) async fn permit(
-        &self,
-        node: &NodeHandle,
-        claims: Claims<'_>,
-    ) -> Result<Result<Permit, Unmet>, Failure> {
+    pub(super) fn permit(&self, claims: Claims<'_>) -> Result<Result<Permit, Unmet>, Failure> {
         let labels = match self
             .check_condition(claims)
             .and_then(|()| self.labels(claims))
@@ -98,13 +91,10 @@ impl Line {
         };
         let mut places = Vec::new();
         for pattern in &self.pattern.places {
-            let paths = self.paths(node, pattern, &labels).await?;
+            let paths = self.paths(pattern, &labels)?;
             // A permit without scopes would apply to all stores.
             if paths.is_empty() {
-                return Ok(Err(
-                    "a claim is not a valid label, or would select a list item by its number"
-                        .to_owned(),
-                ));
+                return Ok(Err("a claim is not a valid label".to_owned()));
             }
             places.extend(paths.into_iter().map(|path| PermitPlace {
                 store: pattern.store.clone(),
@@ -134,13 +124,11 @@ impl Line {
         self.claims.iter().map(labels).collect()
     }
 
-    async fn paths(
+    fn paths(
         &self,
-        node: &NodeHandle,
         pattern: &PermitPlace,
         claims: &[Vec<String>],
     ) -> Result<Vec<Path<'static>>, Failure> {
-        let store = StoreAddress::new(node.name().clone(), pattern.store.clone());
         let mut paths = vec![Path::ROOT];
         for step in pattern.path.steps() {
             let label = step.label().unwrap_or_default();
@@ -152,13 +140,8 @@ impl Line {
                     format!("the claims of the JWT expand to more than {PLACES_MAX} scopes");
                 return Err(Failure::denied(message));
             }
-            let has_index = claim.is_some() && labels.iter().any(|label| is_index(label));
             for parent in std::mem::take(&mut paths) {
-                // In a list, a numeric label selects the item at that position, and that item can belong to another
-                // user.
-                let skips_indexes = has_index && is_list(node, &store, &parent).await?;
-                let own = (labels.iter()).filter(|label| !(skips_indexes && is_index(label)));
-                paths.extend(own.filter_map(|label| parent.child(label).ok()));
+                paths.extend(labels.iter().filter_map(|label| parent.child(label).ok()));
             }
         }
         Ok(paths)
@@ -219,20 +202,4 @@ fn split_condition(line: &str) -> Option<(&str, &str)> {
         }
     }
     None
-}
-
-fn is_index(label: &str) -> bool {
-    marks::is_number(label) && label.parse::<i64>().is_ok()
-}
-
-async fn is_list(
-    node: &NodeHandle,
-    store: &StoreAddress,
-    path: &Path<'static>,
-) -> Result<bool, Failure> {
-    match node.handle(store).get(path).view(View::Stored).await {
-        Ok(bag) => Ok(bag.is_some_and(|bag| Shape::of(bag.attributes()) == Some(Shape::List))),
-        Err(error) if error.kind() == ErrorKind::Refused(RefusalKind::NoStore) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
 }

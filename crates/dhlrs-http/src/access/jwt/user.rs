@@ -6,7 +6,6 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use dhlrs_node::NodeHandle;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Header, Validation};
@@ -48,7 +47,7 @@ impl User {
         time_until(self.expiry)
     }
 
-    pub(super) async fn new(node: &NodeHandle, verified: Verified) -> Result<Self, Failure> {
+    pub(super) fn new(verified: Verified) -> Result<Self, Failure> {
         let Verified {
             claims,
             subject,
@@ -59,7 +58,7 @@ impl User {
         let mut permits = Vec::new();
         let claims = Claims::new(&claims, &settings.trusted);
         for line in &settings.lines {
-            permits.extend(line.permit(node, claims).await?.ok());
+            permits.extend(line.permit(claims)?.ok());
         }
         Ok(Self {
             identity: format!("{}\n{subject}", settings.issuer),
