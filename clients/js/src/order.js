@@ -138,8 +138,8 @@ function claimsOf(store, targets) {
   };
   for (const { op, path, to, if: condition } of targets) {
     const { labels, isExact } = scopeOf(path);
-    // A move changes the indexes of its whole list.
-    if (op === "move" && isExact) labels.pop();
+    // A move changes the positions of its whole list, and so may the removal of a number.
+    if (isExact && (op === "move" || (op === "remove" && /^\d+$/.test(labels.at(-1) ?? "")))) labels.pop();
     claim(labels, op === "add" && isExact && typeof condition !== "string" ? "add" : "exclusive");
     if (to !== undefined && to !== null) claim(scopeOf(to).labels, "exclusive");
   }

@@ -36,6 +36,7 @@ const OVERLAPPING = [
   [["append", "l", 1], ["append", "l", 2]],
   [["remove", "l.#0"], ["set", "l.x.y", 1]],
   [["set", "l.0", 1], ["set", "l.x", 1]],
+  [["remove", "l.0"], ["set", "l.1.y", 1]],
   [["move", "l.x"], ["move", "l.y"]],
   [["move", "l.x", { to: "m" }], ["insert", "m", 1]],
   [["set", "a.#parent.b", 1], ["attach", "b", "text"]],

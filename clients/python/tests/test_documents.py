@@ -164,8 +164,7 @@ class Lists(Case):
             "flat": [1, {"$dec": "text", "price": Decimal("1.50")}],
         }
         self.assertEqual(store.get(), expected)
-        with self.assertRaisesRegex(dhlrs.Error, "`#0` names a place"):
-            store.set("removed.0.a", 5)
+        self.assertEqual(store.get("removed.0.a"), 2)
         store.remove("removed.#0")
         self.assertEqual(store.get("removed"), [])
 
@@ -180,8 +179,8 @@ class Lists(Case):
         node.run("rm", first + "?_pos")
         store.add("cart.#0.n", 10)
         self.assertEqual([row.value for row in store.query("cart.*").rows], [{"n": 11}, {"n": 2}])
-        with self.assertRaisesRegex(dhlrs.Error, "by its place"):
-            store.transaction([dhlrs.Step.set("new", [{}]), dhlrs.Step.set("new.0.n", 1)])
+        store.transaction([dhlrs.Step.set("new", [{}]), dhlrs.Step.set("new.0.n", 1)])
+        self.assertEqual(store.get("new"), [{"n": 1}])
         store.transaction([dhlrs.Step.remove("cart.#0")] * 2)
         self.assertEqual(store.get("cart"), [])
 
@@ -190,7 +189,7 @@ class Lists(Case):
         store.set("cart", [{"item": "tea"}, {"item": "milk", "n": 1}])
         store.attach("cart.#1", b"photo")
         store.update("cart", lambda cart: [{**cart[1], "n": 2}])
-        self.assertEqual(store.fetch("cart.1"), b"photo")
+        self.assertEqual(store.fetch("cart.0"), b"photo")
 
     def test_an_update_follows_the_files_of_equal_rows(self):
         store = self.store(self.node())

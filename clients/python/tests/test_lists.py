@@ -49,7 +49,7 @@ class Lists(unittest.TestCase):
             async with dhlrs.connect_async(self.url) as node:
                 store = node.store("main")
                 await store.insert("todo", {"id": "c"}, at=0)
-                await store.move("todo.1", before="0")
+                await store.move("todo.2", before="1")
                 async with contextlib.aclosing(store.watch("todo", items=True)) as events:
                     return [item.value["id"] for item in (await anext(events)).value]
 

@@ -17,6 +17,7 @@ ANSWER = {"incarnation": "a1", "revision": 1, "label": "l", "path": "p"}
 
 OVERLAPPING = [
     (call("set", "a.0.n", 1), call("set", "a.k.n", 2)),
+    (call("remove", "a.0"), call("set", "a.1.n", 2)),
     (call("set", "a.b", 1), call("remove", ["a", "b"])),
     (call("set", "a.b.c", 1), call("patch", "a", {})),
     (call("set", "", {}), call("attach", "a", b"")),
