@@ -8,6 +8,7 @@ mod item_ranks;
 pub(crate) mod labels;
 pub(crate) mod numbers;
 mod rank;
+pub(crate) mod scalars;
 
 pub(crate) use index::ItemIndex;
 pub use rank::Rank;

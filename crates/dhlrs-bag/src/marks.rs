@@ -7,7 +7,13 @@ use dhlrs_path::Path;
 
 pub use crate::list::Rank;
 pub use crate::list::labels::{is_first_label, scalar_label, short_label};
-pub use crate::list::numbers::{by_number, by_numbers, edit_by_numbers, keep_numbers};
+pub use crate::list::numbers::{
+    ambiguous_number, by_number, by_numbers, by_numbers_below, child, has_positions, list_along,
+};
+pub use crate::list::scalars::{
+    EXPANDED_ITEMS_MAX, TooManyItems, expanded, is_label_of, scalar_at, scalar_item, scalar_rows,
+};
+pub use crate::query::NumberedPattern;
 use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Value, slot::View, walk::Open};
 
 /// The attribute that specifies a bag's [`Shape`].
@@ -18,8 +24,7 @@ pub const KEY: &str = "_key";
 pub const KEY_LABEL: &str = "_key:";
 /// The attribute that stores a list item's [`Rank`], together with the label for which the rank was written.
 pub const POSITION: &str = "_pos";
-/// The attribute that lets paths address a list's items by number, as in `list.1`. A child whose label is that number
-/// takes precedence; see [`by_numbers`].
+/// An attribute that earlier releases stored on lists. It has no effect.
 pub const NUMBERS: &str = "_numbers";
 /// The attributes that describe the structure of a document rather than its data.
 pub const ALL: [&str; 4] = [SHAPE, KEY, POSITION, NUMBERS];

@@ -20,7 +20,11 @@ impl Judge<'_> {
         moving: Option<u32>,
     ) -> Result<Option<NodeId>, Refusal> {
         let tree = self.tree;
-        let label = |label: &Label| tree.child(bag, View::Stored, label);
+        let by_number = |label: &Label| Some(crate::marks::by_number(tree.seen(bag), label)?.at);
+        let label = |label: &Label| {
+            tree.child(bag, View::Stored, label)
+                .or_else(|| by_number(label))
+        };
         let index = |index: i64| tree.item_at(bag, View::Stored, index);
         let (sibling, is_before) = match position {
             Position::First => return Ok(None),

@@ -1,8 +1,9 @@
 //! Pattern queries. The walk tracks a set of pattern states, so no subtree is visited twice.
 
-use dhlrs_path::{PATTERN_BYTES_MAX, Pattern, PatternStep};
+use dhlrs_path::{PATTERN_BYTES_MAX, Path, Pattern, PatternStep, Step};
 
-use crate::{BagNode, Tree, WalkPosition, slot::View, tree::ROOT_SLOT, walk::Open};
+use crate::list::numbers::position;
+use crate::{BagNode, Tree, WalkPosition, marks, slot::View, tree::ROOT_SLOT, walk::Open};
 
 /// The nodes whose path matches a pattern, in pre-order; never the root.
 ///
@@ -34,12 +35,13 @@ struct States([u64; STATE_WORDS]);
 
 impl Tree {
     /// Returns the visible nodes, including overlays, whose paths match the pattern. A query at the end of the pattern
-    /// is ignored.
+    /// is ignored. In a list, a number is a position.
     pub fn query<'a>(&'a self, pattern: &'a Pattern) -> Matches<'a> {
         self.matches(pattern, View::Shown)
     }
 
-    /// Like [`query`](Self::query), but finds the stored bag nodes, and ignores overlays on them and above them.
+    /// Like [`query`](Self::query), but finds the stored bag nodes, and ignores overlays on them and above them. A
+    /// number is always a label.
     pub fn stored_query<'a>(&'a self, pattern: &'a Pattern) -> Matches<'a> {
         self.matches(pattern, View::Stored)
     }
@@ -105,10 +107,23 @@ impl<'a> Matches<'a> {
 
     fn level(&self, bag: u32, states: States) -> Level<'a> {
         let candidates = match self.only_label(&states) {
-            Some(label) => Candidates::One(self.tree.child(bag, self.view, label)),
+            Some(label) => Candidates::One(
+                self.tree
+                    .child(bag, self.view, label)
+                    .or_else(|| self.by_number(bag, label)),
+            ),
             None => Candidates::All(Open::in_list_order(self.tree, bag, self.view, 0)),
         };
         Level { states, candidates }
+    }
+
+    fn by_number(&self, bag: u32, label: &str) -> Option<u32> {
+        let item = marks::by_number(self.tree.seen(bag), label)?;
+        (self.view == View::Shown).then_some(item.at)
+    }
+
+    fn is_at_position(&self, at: u32, label: &str) -> bool {
+        position(label).is_some() && self.by_number(self.tree.slot(at).parent(), label) == Some(at)
     }
 
     fn only_label(&self, states: &States) -> Option<&str> {
@@ -127,7 +142,9 @@ impl<'a> Matches<'a> {
             match self.steps.get(state) {
                 Some(PatternStep::AnyDepth) => self.reach(&mut after, state),
                 Some(PatternStep::Any) => self.reach(&mut after, state + 1),
-                Some(PatternStep::Label(own)) if own.as_ref() == label.as_str() => {
+                Some(PatternStep::Label(own))
+                    if own.as_ref() == label.as_str() || self.is_at_position(at, own) =>
+                {
                     self.reach(&mut after, state + 1);
                 }
                 _ => {}
@@ -173,6 +190,72 @@ impl<'a> Iterator for Matches<'a> {
             if after.has(self.steps.len()) {
                 return Some(self.tree.seen(at));
             }
+        }
+    }
+}
+
+/// A pattern with a number. Changes are matched by label, so a subscriber must know whether the number is a position.
+#[derive(Clone, Debug)]
+pub struct NumberedPattern {
+    /// The steps up to the last number.
+    numbered: Pattern,
+    /// The steps before the last number.
+    parents: Pattern,
+}
+
+impl NumberedPattern {
+    /// `None`: the pattern has no number.
+    pub fn new(pattern: &Pattern) -> Option<Self> {
+        let steps = Vec::from_iter(pattern.step_texts());
+        let last = steps.iter().rposition(|step| marks::is_number(step))?;
+        Some(Self {
+            numbered: steps[..=last].join(".").parse().ok()?,
+            parents: steps[..last].join(".").parse().ok()?,
+        })
+    }
+
+    /// Matches the bag nodes below which the last number applies. A list appears through a change at or above them.
+    pub const fn parents(&self) -> &Pattern {
+        &self.parents
+    }
+
+    /// Returns a list above, at or below `within` in which a number of the pattern is a position. Costs as much as the
+    /// part of a query that lies below `within`.
+    pub fn list_near<'a>(&self, tree: &'a Tree, within: &Path<'_>) -> Option<BagNode<'a>> {
+        let matches = tree.query(&self.numbered);
+        let mut states = States::default();
+        matches.reach(&mut states, 0);
+        let within = Vec::from_iter(within.steps());
+        matches
+            .list_below(ROOT_SLOT, states, &within)
+            .map(|at| tree.seen(at))
+    }
+}
+
+impl Matches<'_> {
+    /// The depth of a tree bounds the recursion.
+    fn list_below(&self, bag: u32, states: States, within: &[Step<'_>]) -> Option<u32> {
+        let mut steps = states
+            .iter()
+            .filter_map(|state| self.steps.get(state))
+            .peekable();
+        steps.peek()?;
+        if steps.any(|step| matches!(step, PatternStep::Label(label) if marks::is_number(label)))
+            && marks::has_positions(self.tree.seen(bag))
+        {
+            return Some(bag);
+        }
+        let below = |at| {
+            self.list_below(
+                at,
+                self.after(&states, at),
+                within.get(1..).unwrap_or_default(),
+            )
+        };
+        match (within.first(), self.only_label(&states)) {
+            (Some(step), _) => below(self.tree.step(bag, self.view, step)?),
+            (None, Some(label)) => below(self.tree.child(bag, self.view, label)?),
+            (None, None) => self.tree.list(bag, self.view).find_map(below),
         }
     }
 }

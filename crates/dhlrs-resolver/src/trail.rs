@@ -1,5 +1,6 @@
 //! Follows a path through a tree, and further through the results of resolvers.
 
+use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Bag, BagNode, Content, Edit, EditError, ResolverRef, Snapshot, Tree};
 use dhlrs_path::{ParsePathError, Path};
 
@@ -76,7 +77,7 @@ impl Trail {
             if comes_back(rest) || rest.is_empty() && self.has_query {
                 continue;
             }
-            let prefix = join(before)?;
+            let prefix = self.placed(before)?;
             let node = self.tree.node(&prefix);
             let (place, slot, named) = if is_result {
                 let Some(node) = node else { break };
@@ -118,14 +119,35 @@ impl Trail {
         lazy.taken == self.steps.len()
     }
 
-    /// Continues in a resolver's result. For a scalar, the new tree is empty.
+    /// Continues in a resolver's result. For a scalar, the new tree is empty, unless the path leads into a list of
+    /// scalars.
     pub fn enter(&self, lazy: &LazyNode<'_>, result: &Content) -> Result<Self, TrailError> {
         let mut bag = Bag::new();
-        if let Content::Branch(branch) = result {
-            let edit = Edit::Replace {
-                path: Path::default(),
+        let path = Path::default;
+        let edits = match result {
+            Content::Branch(branch) => vec![Edit::Replace {
+                path: path(),
                 branch: branch.clone(),
-            };
+            }],
+            Content::Value(value)
+                if !self.ends_at(lazy)
+                    && let Some(branch) = value.as_list().and_then(marks::scalar_rows) =>
+            {
+                let attributes = marks::attribute(marks::SHAPE, Shape::List.name());
+                vec![
+                    Edit::Replace {
+                        path: path(),
+                        branch,
+                    },
+                    Edit::SetAttributes {
+                        path: path(),
+                        attributes,
+                    },
+                ]
+            }
+            Content::Value(_) => Vec::new(),
+        };
+        for edit in edits {
             bag.edit(edit).map_err(TrailError::Content)?;
         }
         Ok(Self {
@@ -139,7 +161,13 @@ impl Trail {
 
     /// Returns the remaining path from the root of `tree`, without its query.
     pub fn rest(&self) -> Result<Path<'static>, TrailError> {
-        join(&self.steps)
+        self.placed(&self.steps)
+    }
+
+    /// Joins steps to a path, and replaces its positions in the lists of `tree` with labels.
+    fn placed(&self, steps: &[String]) -> Result<Path<'static>, TrailError> {
+        let path = steps.join(".").parse().map_err(TrailError::Path)?;
+        Ok(marks::by_numbers(&self.tree, &path).unwrap_or(path))
     }
 
     /// Returns the whole path of a bag node of `tree`.
@@ -188,8 +216,4 @@ fn comes_back(steps: &[String]) -> bool {
             false
         }
     })
-}
-
-fn join(steps: &[String]) -> Result<Path<'static>, TrailError> {
-    steps.join(".").parse().map_err(TrailError::Path)
 }

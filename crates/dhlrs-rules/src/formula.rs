@@ -223,7 +223,9 @@ impl Named {
         if self.name == LABEL {
             return Some(self.computed.get_or_init(|| record.label().as_str().into()));
         }
-        let node = self.path.node(record)?;
+        let Some(node) = self.path.node(record) else {
+            return self.path.scalar_item(record, BagNode::value);
+        };
         match &self.path.attribute {
             Some(name) => node.attribute(name),
             None => Some(

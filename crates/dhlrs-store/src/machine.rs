@@ -16,6 +16,7 @@ mod named_blobs;
 mod notify;
 pub(crate) mod old_replicas;
 mod omissions;
+mod positions;
 mod publications;
 mod questions;
 mod recover;

@@ -103,7 +103,7 @@ impl TransportUrl {
         self.query.db
     }
 
-    /// Whether the option `lists` asks to publish lists of records as JSON lists.
+    /// Whether the URL has the option `lists`. It has no effect: lists are always published as arrays.
     pub fn lists(&self) -> bool {
         self.query.lists
     }

@@ -12,7 +12,7 @@ use dhlrs_bag::{
 };
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
-use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Triggers};
+use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Subscription, Triggers};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -145,13 +145,19 @@ impl ReactiveTree {
 
     /// Calls `trigger` for each change of a path that matches a pattern, such as `window.width` or `orders.*.status`. The
     /// trigger requests edits with [`Reactions::emit_here`]. Its failure is logged, and affects no other call.
+    ///
+    /// A number in the pattern is a label. If it is a position in an existing list, the pattern is refused.
     pub fn on(
         &mut self,
         pattern: &str,
         trigger: impl FnMut(&Event<'_>, &mut Reactions) -> Flow + Send + 'static,
     ) -> Result<SubscriberId, TreeError> {
+        let subscription = Subscription::to(pattern.parse::<Pattern>()?);
+        subscription
+            .check_numbers(&self.bag)
+            .map_err(TreeError::refused)?;
         self.triggers
-            .on(pattern.parse::<Pattern>()?, trigger)
+            .on(subscription, trigger)
             .map_err(TreeError::refused)
     }
 
@@ -183,8 +189,6 @@ impl ReactiveTree {
     }
 
     fn find(&mut self, path: &Path<'_>) -> Result<Found, TreeError> {
-        let placed = marks::by_numbers(&self.bag, path);
-        let path = placed.as_ref().unwrap_or(path);
         let failed = |error| TreeError::new(TreeErrorKind::Resolver, error);
         let mut trail = Trail::new(self.bag.snapshot(), path);
         while let Some(lazy) = trail
@@ -205,8 +209,10 @@ impl ReactiveTree {
             trail = trail.enter(&lazy, &result).map_err(failed)?;
         }
         let rest = trail.rest().map_err(failed)?;
-        refuse_item(&trail.tree, &rest)?;
         match path.query() {
+            None if let Some((_, item)) = marks::scalar_at(&trail.tree, &rest) => {
+                Ok(Found::Value(item.clone()))
+            }
             None => Ok(Found::Node(trail.tree, rest)),
             Some(query) => attribute(trail.tree.node(&rest), query),
         }
@@ -249,8 +255,6 @@ impl ReactiveTree {
     }
 
     fn apply(&mut self, guarded: &GuardedEdit, meta: Meta) -> Result<(), TreeError> {
-        let placed = marks::edit_by_numbers(&self.bag, guarded);
-        let guarded = placed.as_ref().unwrap_or(guarded);
         let bound = self.lazy.bound();
         if let Edit::Invalidate { path } = &guarded.edit
             && bound.of_missing_alone(&self.bag, path)
@@ -261,8 +265,7 @@ impl ReactiveTree {
             return Ok(());
         }
         bound.check(&self.bag, &guarded.edit)?;
-        let mut ops = self.bag.order(guarded).map_err(TreeError::refused)?;
-        marks::keep_numbers(&self.bag, &mut ops, |_| false);
+        let ops = self.bag.order(guarded).map_err(TreeError::refused)?;
         let revision = self.bag.revision() + 1;
         let mut lost = Lost::default();
         let list = lost.apply(&mut self.bag, &ops, revision);

@@ -20,6 +20,8 @@ pub enum SubscribeErrorKind {
     TooMany,
     /// The key is in use.
     KeyInUse,
+    /// A number in the pattern is a position in a list.
+    Position,
 }
 
 impl SubscribeError {
@@ -43,6 +45,9 @@ impl fmt::Display for SubscribeError {
                 )
             }
             SubscribeErrorKind::KeyInUse => f.write_str("the key of the subscription is in use"),
+            SubscribeErrorKind::Position => f.write_str(
+"a number in the pattern is a position in a list, which a trigger cannot follow: write `*` or the item's label",
+),
         }
     }
 }

@@ -1,8 +1,10 @@
 //! The target of a subscription.
 
-use dhlrs_bag::{BagNode, NodeId};
-use dhlrs_path::Pattern;
+use dhlrs_bag::marks::NumberedPattern;
+use dhlrs_bag::{BagNode, NodeId, Tree};
+use dhlrs_path::{Path, Pattern};
 
+use crate::error::{SubscribeError, SubscribeErrorKind};
 use crate::kinds::Kinds;
 
 /// The id of a bag node and its current position. The subscriber looks both up in the tree once, so that this crate
@@ -80,6 +82,21 @@ impl Subscription {
             kinds: kinds.into(),
             ..self
         }
+    }
+
+    /// Checks the numbers of a pattern against the lists of a tree.
+    ///
+    /// # Errors
+    ///
+    /// Returns `Position` if a number is a position in a list. Changes are matched by label, so none would match.
+    pub fn check_numbers(&self, tree: &Tree) -> Result<(), SubscribeError> {
+        if let Target::Pattern(pattern) = &self.target
+            && let Some(numbered) = NumberedPattern::new(pattern)
+            && numbered.list_near(tree, &Path::ROOT).is_some()
+        {
+            return Err(SubscribeError::new(SubscribeErrorKind::Position));
+        }
+        Ok(())
     }
 
     /// Requests the tree of the revision with each event.

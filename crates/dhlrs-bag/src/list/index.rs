@@ -19,6 +19,8 @@ pub(crate) struct ItemIndex {
     // Invariant: no chunk is empty.
     chunks: Vec<Arc<Vec<u32>>>,
     len: usize,
+    /// The number of items with a numeric label.
+    numbered: usize,
 }
 
 impl ItemIndex {
@@ -33,6 +35,7 @@ impl ItemIndex {
         Self {
             chunks: chunks.map(|chunk| Arc::new(chunk.to_vec())).collect(),
             len: items.len(),
+            numbered: items.iter().filter(|at| tree.is_numbered(**at)).count(),
         }
     }
 
@@ -70,7 +73,8 @@ impl ItemIndex {
         (chunk, self.chunk(chunk).partition_point(is_before))
     }
 
-    fn insert(&mut self, (chunk, offset): (usize, usize), item: u32) {
+    fn insert(&mut self, (chunk, offset): (usize, usize), item: u32, is_numbered: bool) {
+        self.numbered += usize::from(is_numbered);
         self.len += 1;
         let Some(items) = self.chunks.get_mut(chunk).map(Arc::make_mut) else {
             return self.chunks.push(Arc::new(vec![item]));
@@ -82,7 +86,8 @@ impl ItemIndex {
         }
     }
 
-    fn remove(&mut self, (chunk, offset): (usize, usize), item: u32) {
+    fn remove(&mut self, (chunk, offset): (usize, usize), item: u32, is_numbered: bool) {
+        self.numbered -= usize::from(is_numbered);
         debug_assert_eq!(self.chunk(chunk).get(offset), Some(&item));
         self.len -= 1;
         if let Some(items) = self.chunks.get_mut(chunk).map(Arc::make_mut) {
@@ -101,6 +106,19 @@ impl Tree {
             .is_some_and(|children| match &children.listed {
                 Listed::Few(few) => few.list(bag).all(|at| self.is_item(at)),
                 Listed::Many(_) => self.item_index(bag, view).is_some(),
+            })
+    }
+
+    /// Returns whether the bag is a marked list without numeric labels, so that a number is a position in it.
+    pub(crate) fn has_positions(&self, bag: u32) -> bool {
+        self.marked_children(bag, View::Shown)
+            .is_some_and(|children| match &children.listed {
+                Listed::Few(few) => few
+                    .list(bag)
+                    .all(|at| self.is_item(at) && !self.is_numbered(at)),
+                Listed::Many(_) => self
+                    .item_index(bag, View::Shown)
+                    .is_some_and(|index| index.numbered == 0),
             })
     }
 
@@ -181,17 +199,18 @@ impl Tree {
         bag: u32,
         view: View,
         at: u32,
-        change: fn(&mut ItemIndex, (usize, usize), u32),
+        change: fn(&mut ItemIndex, (usize, usize), u32, bool),
     ) -> bool {
         let Some(index) = self.children(bag, view).and_then(|own| own.items.get()) else {
             return false;
         };
         if self.is_item(at)
             && let place = index.search(self, at)
+            && let is_numbered = self.is_numbered(at)
             && let Some(children) = Self::children_mut(&mut self.slots, bag, view)
             && let Some(index) = children.items.get_mut()
         {
-            change(index, place, at);
+            change(index, place, at, is_numbered);
         }
         true
     }
@@ -205,6 +224,10 @@ impl Tree {
 
     fn is_item(&self, at: u32) -> bool {
         marks::is_item(self.slot(at).label())
+    }
+
+    fn is_numbered(&self, at: u32) -> bool {
+        marks::is_number(self.slot(at).label())
     }
 
     pub(crate) fn compare_items(&self, a: u32, b: u32) -> Ordering {

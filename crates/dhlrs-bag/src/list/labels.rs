@@ -8,7 +8,7 @@ use crate::{Label, Value};
 const PREFIX: &str = "0-";
 const RADIX: u32 = 32;
 const DIGITS: usize = 13;
-const HASH_BITS: u32 = 40;
+pub(super) const HASH_BITS: u32 = 40;
 
 /// Returns the label with this index, and the low 40 bits of the hash.
 pub fn short_label(index: u64, hash: u64) -> Label {

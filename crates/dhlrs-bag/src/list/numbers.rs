@@ -1,148 +1,82 @@
-//! Numbers the items of a list whose labels are not 0, 1, 2 …, so that programs can use paths
-//! such as `list.1`.
+//! In a list, a number is a position: `list.1` is the second item, like `list.#1`.
 //!
-//! The attribute [`NUMBERS`] of a list is `true`, or lists the numbers of removed items in ascending order. The
-//! remaining numbers are assigned to the items in order.
+//! A list that an earlier release stored may have numeric labels. Such a list is addressed by label only, because a path
+//! that was printed for one of its items must never select another item.
 
-use dhlrs_path::Path;
+use dhlrs_path::{Path, Step};
 
-use crate::marks::{self, NUMBERS};
 use crate::slot::View;
-use crate::{AttributesWrite, BagNode, Edit, GuardedEdit, List, Op, Precondition, Tree, Value};
+use crate::{BagNode, Tree, Value, marks};
 
-/// A list loses its numbering after this many removals. The limit exists because each removal rewrites the whole list
-/// of removed numbers.
-const REMOVED_NUMBERS_MAX: usize = 64;
-
-/// Returns the item of a list that has this number.
+/// Returns the item at the position that `label` names. `None`: the label is not a number, the bag is not a list or has
+/// numeric labels, or the list is shorter.
 pub fn by_number<'a>(list: BagNode<'a>, label: &str) -> Option<BagNode<'a>> {
-    let has_numbers = || list.children().any(|item| marks::is_number(item.label()));
-    let is_position = marks::is_number(label) && marks::is_marked_list(list) && !has_numbers();
-    marks::child_at(list, label.parse().ok().filter(|_| is_position)?)
+    let position = position(label).filter(|_| list.tree.has_positions(list.at))?;
+    marks::child_at(list, position)
 }
 
-/// Resolves item numbers in a path, such as the `1` in `list.1`, to the items' labels. A number that is itself an
-/// existing label is kept. Returns `None` if the path is unchanged.
+/// Replaces each position in a path, such as the `1` in `list.1`, with the label of its item. Returns `None` if the
+/// path is unchanged. The items of a list of scalars are not bag nodes: see [`scalar_item`](marks::scalar_item).
 pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
+    by_numbers_below(tree.root(), path)
+}
+
+/// Like [`by_numbers`], for a path that is relative to a bag.
+pub fn by_numbers_below(mut bag: BagNode<'_>, path: &Path<'_>) -> Option<Path<'static>> {
     path.step_texts().find(|step| marks::is_number(step))?;
-    let mut bag = tree.root();
+    let mut placed: Option<Path<'static>> = None;
     for (depth, step) in path.steps().enumerate() {
-        if let Some(at) = tree.step(bag.at, View::Shown, &step) {
-            bag = tree.seen(at);
-            continue;
+        let Some(next) = child(bag, &step) else { break };
+        if step.label().is_some_and(marks::is_number) && !marks::is_number(next.label()) {
+            let so_far = placed.as_ref().unwrap_or(path);
+            placed = Some(marks::with_label(so_far, depth, next.label())?);
         }
-        let path = marks::with_label(path, depth, by_number(bag, step.label()?)?.label())?;
-        return by_numbers(tree, &path).or(Some(path));
+        bag = next;
+    }
+    placed
+}
+
+/// Follows one step of a path, in which a number may be a position.
+pub fn child<'a>(bag: BagNode<'a>, step: &Step<'_>) -> Option<BagNode<'a>> {
+    match bag.tree.step(bag.at, View::Shown, step) {
+        Some(at) => Some(bag.tree.seen(at)),
+        None => by_number(bag, step.label()?),
+    }
+}
+
+/// Whether a number below this bag node is a position. That is the case in a list of scalars too.
+pub fn has_positions(node: BagNode<'_>) -> bool {
+    node.value().and_then(Value::as_list).is_some() || node.tree.has_positions(node.at)
+}
+
+/// Returns the first list in which a number of the path is a position, whether or not the list is that long.
+pub fn list_along<'a>(tree: &'a Tree, path: &Path<'_>) -> Option<BagNode<'a>> {
+    let mut bag = tree.root();
+    for step in path.steps() {
+        if step.label().is_some_and(marks::is_number) && has_positions(bag) {
+            return Some(bag);
+        }
+        bag = child(bag, &step)?;
     }
     None
 }
 
-/// Applies [`by_numbers`] to an edit. If the edit is a check or creates a bag node, the path's last step is taken as a
-/// literal label.
-pub fn edit_by_numbers(tree: &Tree, guarded: &GuardedEdit) -> Option<GuardedEdit> {
-    let above = |path: &Path<'_>| by_numbers(tree, &path.parent()?)?.join(&path.tail(1)).ok();
-    let own = guarded.edit.path();
-    let means_label = guarded.precondition == Some(Precondition::Missing)
-        || matches!(
-            guarded.edit,
-            Edit::Set {
-                content: None,
-                attributes: None,
-                ..
-            } | Edit::Set {
-                position: Some(_),
-                ..
-            }
-        );
-    let placed = if means_label && own.query().is_none() {
-        above(own)
-    } else {
-        by_numbers(tree, own)
-    };
-    let destination = match &guarded.edit {
-        Edit::Move { to, .. } if to == own => placed.clone(),
-        Edit::Move { to, .. } => above(to),
-        _ => None,
-    };
-    placed.as_ref().or(destination.as_ref())?;
-    let mut edited = guarded.clone();
-    if let (Edit::Move { to, .. }, Some(destination)) = (&mut edited.edit, destination) {
-        *to = destination;
+/// Returns a list with numeric labels along the path, and a number of the path that is one of its positions but none of
+/// its labels. The caller may have meant either, so the path must be refused.
+pub fn ambiguous_number<'a>(tree: &'a Tree, path: &Path<'_>) -> Option<(BagNode<'a>, i64)> {
+    let mut bag = tree.root();
+    for step in path.steps() {
+        let Some(next) = child(bag, &step) else {
+            let number = position(step.label()?)?;
+            marks::child_at(bag, number).filter(|_| marks::is_marked_list(bag))?;
+            return Some((bag, number));
+        };
+        bag = next;
     }
-    let (Edit::Set { path, .. }
-    | Edit::Document { path, .. }
-    | Edit::SetAttributes { path, .. }
-    | Edit::SetResolver { path, .. }
-    | Edit::Remove { path }
-    | Edit::Move { path, .. }
-    | Edit::Rename { path, .. }
-    | Edit::Sort { path, .. }
-    | Edit::Clear { path }
-    | Edit::Replace { path, .. }
-    | Edit::Merge { path, .. }
-    | Edit::Invalidate { path }
-    | Edit::Materialise { path }) = &mut edited.edit;
-    *path = placed.unwrap_or_else(|| own.clone());
-    Some(edited)
+    None
 }
 
-/// Adds the ops that prevent an item's number from being reassigned to another item. A removal leaves a gap. Any other
-/// change of the order disables numbering for that list. `is_rewritten` selects the lists whose numbering the writer
-/// has already set.
-pub fn keep_numbers(tree: &Tree, ops: &mut Vec<Op>, is_rewritten: impl Fn(BagNode<'_>) -> bool) {
-    let around = |id| tree.node_by_id(id)?.parent();
-    let (lists, leaving) = match ops.first() {
-        Some(Op::Remove { id }) => ([around(*id), None], tree.node_by_id(*id)),
-        Some(Op::Move { id, parent, .. }) => ([around(*id), tree.node_by_id(*parent)], None),
-        Some(Op::Rename { id, .. }) => ([around(*id), None], None),
-        Some(Op::Sort { id, .. }) => ([tree.node_by_id(*id), None], None),
-        Some(Op::Insert {
-            parent, attributes, ..
-        }) if attributes.get(marks::POSITION).is_some() => ([tree.node_by_id(*parent), None], None),
-        Some(Op::Write {
-            id,
-            attributes: Some(AttributesWrite::Merge(written)),
-            ..
-        }) if written.get(marks::POSITION).is_some() => ([around(*id), None], None),
-        _ => return,
-    };
-    for list in lists.into_iter().flatten() {
-        if let Some(removed) = removed_numbers(list).filter(|_| !is_rewritten(list)) {
-            let numbers = leaving.and_then(|item| with_gap(removed, marks::index_of(item) as i64));
-            ops.push(Op::Write {
-                id: list.id(),
-                content: None,
-                attributes: Some(AttributesWrite::Merge(marks::attribute(
-                    NUMBERS,
-                    numbers.unwrap_or_default(),
-                ))),
-                resolver: None,
-                autocreated: false,
-            });
-        }
-    }
-}
-
-fn with_gap(mut removed: Vec<i64>, index: i64) -> Option<Value> {
-    removed.push(
-        removed
-            .iter()
-            .fold(index, |number, gap| number + i64::from(*gap <= number)),
-    );
-    removed.sort_unstable();
-    let list = List::new(removed.into_iter().map(Value::Int).collect()).ok()?;
-    (list.items().len() <= REMOVED_NUMBERS_MAX).then(|| list.into())
-}
-
-/// Returns the numbers of the list's removed items; `None` if the bag is not a numbered list.
-fn removed_numbers(list: BagNode<'_>) -> Option<Vec<i64>> {
-    let numbers = list
-        .attribute(NUMBERS)
-        .filter(|_| marks::is_marked_list(list))?;
-    numbers
-        .as_list()
-        .unwrap_or_default()
-        .iter()
-        .map(Value::as_int)
-        .collect()
+/// Parses a number in a path.
+pub(crate) fn position(label: &str) -> Option<i64> {
+    marks::is_number(label).then(|| label.parse().ok())?
 }

@@ -86,6 +86,7 @@ async fn after_change(client: &Client, address: &Address, watch: Option<Watch>) 
     let Some(mut watch) = watch else {
         let watch = store
             .watch(Follower::watched_for(address.path()))
+            .covering_positions(true)
             .ends_if_away(true);
         return watch.timeout(client.timeout()).await.ok();
     };

@@ -75,7 +75,8 @@ fn latin1(text: &str) -> Vec<u8> {
         .collect()
 }
 
-const WELLS: &str = r#"{"0":{"well":"W1","place":"Norte","depth":"31,5"},"1":{"well":"W2","place":"Sul","depth":"8"}}"#;
+const WELLS: &str =
+    r#"[{"well":"W1","place":"Norte","depth":"31,5"},{"well":"W2","place":"Sul","depth":"8"}]"#;
 
 #[test]
 fn tables_with_other_separators() {
@@ -154,7 +155,7 @@ fn tables_with_more_and_less_than_their_cells() {
         "missing-cells.csv",
         "well,place,depth\r\nW1\r\nW2,Sul\r\n",
         &[],
-        r#"{"0":{"well":"W1","place":"","depth":""},"1":{"well":"W2","place":"Sul","depth":""}}"#,
+        r#"[{"well":"W1","place":"","depth":""},{"well":"W2","place":"Sul","depth":""}]"#,
     );
     // A decimal comma without quotes.
     files.refuses(
@@ -218,7 +219,7 @@ fn a_row_whose_key_is_too_long_is_named_and_the_others_are_there() {
 fn files_in_other_encodings() {
     let files = Files::new();
     let table = "id;town\r\n1;São João\r\n";
-    let wanted = r#"{"0":{"id":"1","town":"São João"}}"#;
+    let wanted = r#"[{"id":"1","town":"São João"}]"#;
     files.reads("mark.csv", format!("\u{feff}{table}"), &[], wanted);
     files.reads("little.csv", utf16(table, u16::to_le_bytes), &[], wanted);
     files.reads("big.csv", utf16(table, u16::to_be_bytes), &[], wanted);
@@ -272,7 +273,7 @@ fn files_in_other_encodings() {
 #[test]
 fn the_format_is_detected_from_the_name_or_the_first_bytes() {
     let files = Files::new();
-    let wanted = r#"{"0":{"id":"a"},"1":{"id":"b"}}"#;
+    let wanted = r#"[{"id":"a"},{"id":"b"}]"#;
     for (name, content) in [
         ("a.jsonl", "{\"id\":\"a\"}\n{\"id\":\"b\"}\n"),
         ("a.ndjson", "{\"id\":\"a\"}\r\n\r\n{\"id\":\"b\"}"),
@@ -305,7 +306,7 @@ fn the_format_is_detected_from_the_name_or_the_first_bytes() {
 #[test]
 fn files_that_were_joined_or_come_from_dos() {
     let files = Files::new();
-    let wanted = r#"{"0":{"id":"a","n":"1"},"1":{"id":"b","n":"2"}}"#;
+    let wanted = r#"[{"id":"a","n":"1"},{"id":"b","n":"2"}]"#;
     for (name, content) in [
         ("joined.csv", "id,n\na,1\nid,n\nb,2\n"),
         (
@@ -356,12 +357,12 @@ fn tables_in_another_dialect_and_other_files_are_reported() {
         "decimal.csv",
         "well;depth;note\nW1;31,5\nW2;8,25\n",
         &[],
-        r#"{"0":{"well":"W1","depth":"31,5","note":""},"1":{"well":"W2","depth":"8,25","note":""}}"#,
+        r#"[{"well":"W1","depth":"31,5","note":""},{"well":"W2","depth":"8,25","note":""}]"#,
     );
     files.reads(
         "names.csv",
         b"id\n\x93\x8c\x8b\x9e\n",
         &["--encoding", "cp932"],
-        r#"{"0":{"id":"東京"}}"#,
+        r#"[{"id":"東京"}]"#,
     );
 }

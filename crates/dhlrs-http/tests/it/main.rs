@@ -8,6 +8,7 @@ mod fan_out;
 mod items;
 mod limits;
 mod monitoring;
+mod positions;
 mod requests;
 mod shortcuts;
 mod streams;

@@ -9,7 +9,7 @@ use dhlrs_bag::{
     Attributes, Branch, Content, Edit, GuardedEdit, Label, ResolverRef, Snapshot, SortKey,
     SubscriberId, Value,
 };
-use dhlrs_engine::Input;
+use dhlrs_engine::{CallId, Input};
 use dhlrs_path::StoreAddress;
 use dhlrs_store::{DeriveError, Derived, Inputs};
 use dhlrs_trigger::{Event, Flow, Place, Reactions};
@@ -42,7 +42,7 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_millis(DEFAULT_TIMEO
 pub struct StoreHandle {
     pub(crate) shared: Arc<Shared>,
     pub(crate) address: StoreAddress,
-    /// The caller on whose behalf the handle writes. `None`: the program itself.
+    /// The caller on whose behalf the handle reads and writes. `None`: the program itself.
     pub(crate) principal: Option<Arc<Principal>>,
 }
 
@@ -352,7 +352,8 @@ impl StoreHandle {
     /// # Errors
     ///
     /// [`NotLocal`](ErrorKind::NotLocal) for a store of another process (watch it instead),
-    /// [`BadPath`](ErrorKind::BadPath), [`Subscribe`](ErrorKind::Subscribe) if there are too many subscriptions.
+    /// [`BadPath`](ErrorKind::BadPath), [`Subscribe`](ErrorKind::Subscribe) if there are too many subscriptions,
+    /// or if a number in the pattern is a position in a list.
     pub async fn on(
         &self,
         subscription: impl IntoSubscription,
@@ -365,7 +366,8 @@ impl StoreHandle {
         let name = self.address.store().clone();
         let subscribed = self.shared.with_engine(move |engine| {
             let store = engine.store_mut(&name)?;
-            Some(store.triggers_mut().on(subscription, callback))
+            let checked = subscription.check_numbers(store.published());
+            Some(checked.and_then(|()| store.triggers_mut().on(subscription, callback)))
         });
         match subscribed.await? {
             Some(subscribed) => {
@@ -465,6 +467,7 @@ impl StoreHandle {
     pub async fn place(&self, path: impl IntoPath) -> Result<Option<Place>, Error> {
         let path = path.into_path()?;
         let tree = self.snapshot().await?;
+        let path = dhlrs_bag::marks::by_numbers(&tree, &path).unwrap_or(path);
         let place = tree.node(&path).map(|node| Place {
             id: node.id(),
             ancestors: node.ancestors().map(|bag| bag.id()).collect(),
@@ -560,14 +563,7 @@ impl StoreHandle {
             return self.ask(request, timeout.unwrap_or(DEFAULT_TIMEOUT)).await;
         }
         let is_write = request.facts().is_write();
-        let input = |call| Input::Request {
-            call,
-            node: self.address.node().clone(),
-            store: Some(self.address.store().clone()),
-            request,
-            timeout_ms: DEFAULT_TIMEOUT_MS,
-            is_default_timeout: true,
-        };
+        let input = |call| self.input(call, request, None);
         self.shared.begin(is_write, input).await?.answer().await
     }
 
@@ -576,9 +572,20 @@ impl StoreHandle {
     }
 
     pub(crate) async fn begin(&self, request: Request, timeout: Duration) -> Result<Call, Error> {
-        let (node, store) = (self.address.node().clone(), self.address.store().clone());
-        self.shared
-            .request(node, Some(store), request, ms(timeout))
-            .await
+        let is_write = request.facts().is_write();
+        let input = |call| self.input(call, request, Some(timeout));
+        self.shared.begin(is_write, input).await
+    }
+
+    fn input(&self, call: CallId, request: Request, timeout: Option<Duration>) -> Input {
+        Input::Request {
+            call,
+            node: self.address.node().clone(),
+            store: Some(self.address.store().clone()),
+            request,
+            timeout_ms: timeout.map_or(DEFAULT_TIMEOUT_MS, ms),
+            is_default_timeout: timeout.is_none(),
+            principal: self.principal.clone(),
+        }
     }
 }

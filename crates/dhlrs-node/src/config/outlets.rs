@@ -132,7 +132,6 @@ pub(crate) fn topic_options(url: &str) -> TopicOptions {
     TopicOptions {
         shown: url.as_ref().map(ToString::to_string).unwrap_or_default(),
         keeps_history: url.as_ref().is_some_and(TransportUrl::history),
-        has_lists: url.is_some_and(|url| url.lists()),
     }
 }
 

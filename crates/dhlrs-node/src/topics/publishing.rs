@@ -35,9 +35,7 @@ const REPAIR: &str = "the node appends the values that the topic lacks";
 
 /// Publishes the changes of a store until something fails.
 pub(super) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> End {
-    let recorded = Recorded::new(&task.pattern)
-        .with_lists(task.url.lists())
-        .with_stamps(task.url.history());
+    let recorded = Recorded::new(&task.pattern).with_stamps(task.url.history());
     match Session::begin(task, publication, &recorded, progress).await {
         Ok(session) => session.run(progress).await,
         Err(end) => end,

@@ -563,7 +563,7 @@ async fn a_moved_item_is_published_at_its_new_place() {
     let store = store(&node, "hill");
     store.set_from("orders.o1", &[[1], [2]]).await.unwrap();
     store.move_to("orders.o1.1", "orders.o1.#0").await.unwrap();
-    for (url, body) in [(SHOP, "[[2],[1]]"), (ORDERS, r#"{"1":[2],"0":[1]}"#)] {
+    for (url, body) in [(SHOP, "[[2],[1]]"), (ORDERS, "[[2],[1]]")] {
         let program = Program::at(&mesh, url).await;
         until_async(body, || async {
             program.folded().await.0 == dictionary(&[("orders.o1", body)])
@@ -573,7 +573,7 @@ async fn a_moved_item_is_published_at_its_new_place() {
 }
 
 #[tokio::test]
-async fn with_lists_a_list_of_records_is_published_as_one() {
+async fn a_list_of_records_is_published_as_an_array() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let publish = |store: StoreOptions| {
         store
@@ -587,8 +587,7 @@ async fn with_lists_a_list_of_records_is_published_as_one() {
         .set("orders.o1", content)
         .await
         .unwrap();
-    let numbered = r#"{"lines":{"0":{"sku":"tea"},"1":[1]},"sizes":{"0":1},"none":{}}"#;
-    for (url, body) in [(SHOP, order), (ORDERS, numbered)] {
+    for (url, body) in [(SHOP, order), (ORDERS, order)] {
         let program = Program::at(&mesh, url).await;
         until_async(body, || async {
             program.folded().await.0 == dictionary(&[("orders.o1", body)])

@@ -96,7 +96,9 @@ impl<'a> StoredFields<'a> {
         };
         let node = record.and_then(|record| path.node(record));
         let Some(node) = node.filter(|node| !node.is_overlay()) else {
-            return Content::Scalar(Value::Null);
+            let stored = |list: &BagNode<'a>| list.stored_value().filter(|_| !list.is_overlay());
+            let item = record.and_then(|record| path.scalar_item(record, stored));
+            return Content::Scalar(item.cloned().unwrap_or_default());
         };
         match (&path.attribute, node.stored_value()) {
             (Some(name), _) => Content::Scalar(node.attribute(name).cloned().unwrap_or_default()),

@@ -25,12 +25,21 @@ impl FieldPath {
     }
 
     pub(super) fn node<'a>(&self, record: BagNode<'a>) -> Option<BagNode<'a>> {
-        self.steps.iter().try_fold(record, |bag, step| match step {
-            Step::Index(index) => marks::child_at(bag, *index),
-            step => bag
-                .child(step.label()?)
-                .or_else(|| marks::by_number(bag, step.label()?)),
-        })
+        self.steps.iter().try_fold(record, marks::child)
+    }
+
+    /// Returns the field if it is an item of a list of scalars. `value_of` reads the list.
+    pub(super) fn scalar_item<'a>(
+        &self,
+        record: BagNode<'a>,
+        value_of: fn(&BagNode<'a>) -> Option<&'a Value>,
+    ) -> Option<&'a Value> {
+        let (last, above) = self
+            .steps
+            .split_last()
+            .filter(|_| self.attribute.is_none())?;
+        let list = above.iter().try_fold(record, marks::child)?;
+        marks::scalar_item(value_of(&list)?, last).map(|(_, item)| item)
     }
 }
 

@@ -179,22 +179,25 @@ fn values<'a>(
     tree: &'a Tree,
     pattern: &'a Pattern,
 ) -> impl Iterator<Item = (Path<'static>, &'a Value)> {
-    tree.query(pattern).flat_map(move |node| {
-        let path = node.path();
-        let Some(query) = pattern.query() else {
-            return node
-                .value()
-                .map(|value| (path, value))
-                .into_iter()
-                .collect();
-        };
-        let named = node.attributes().iter();
-        let named = named.filter(|(name, _)| query.includes(name));
-        let with_query = |name: &str| path.with_query([name]).ok();
-        named
-            .filter_map(|(name, value)| Some((with_query(name)?, value)))
-            .collect::<Vec<_>>()
-    })
+    // Only changes of matching labels recompute a derived value, so a position would go stale.
+    let nodes = tree.query(pattern).map(|node| (node.path(), node));
+    nodes
+        .filter(|(path, _)| pattern.matches_path(path))
+        .flat_map(move |(path, node)| {
+            let Some(query) = pattern.query() else {
+                return node
+                    .value()
+                    .map(|value| (path, value))
+                    .into_iter()
+                    .collect();
+            };
+            let named = node.attributes().iter();
+            let named = named.filter(|(name, _)| query.includes(name));
+            let with_query = |name: &str| path.with_query([name]).ok();
+            named
+                .filter_map(|(name, value)| Some((with_query(name)?, value)))
+                .collect::<Vec<_>>()
+        })
 }
 
 /// The reason why a derived value could not be computed. The value is Null then.

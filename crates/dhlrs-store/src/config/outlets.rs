@@ -49,8 +49,6 @@ pub struct OutletOptions {
 pub struct TopicOptions {
     /// The topic's display name, without secrets.
     pub shown: String,
-    /// Whether the topic's records encode lists as JSON arrays.
-    pub has_lists: bool,
     /// Whether the topic keeps all records of a key.
     pub keeps_history: bool,
 }

@@ -1,6 +1,6 @@
 //! Decides which writes a full store still accepts.
 
-use dhlrs_bag::{Attributes, Bag, Content, Edit, Value, marks};
+use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Intent};
 
@@ -116,11 +116,6 @@ fn tried(bag: &Bag, intent: &Intent) -> Bag {
         let ops = match &guarded.edit {
             Edit::Merge { path, branch } if !intent.atomic => {
                 bag.order_merge(path, branch).map(|merged| merged.ops)
-            }
-            _ if intent.atomic
-                && let Some(placed) = marks::edit_by_numbers(&bag, guarded) =>
-            {
-                bag.order(&placed)
             }
             _ => bag.order(guarded),
         };

@@ -25,7 +25,6 @@ enum Omission {
     Order,
     Derived,
     Attributes,
-    List,
     EqualValue,
 }
 
@@ -37,9 +36,6 @@ impl Omission {
                 "is derived, so forwards, mirrors and topics leave it out: derive it at the target too"
             }
             Self::Attributes => "has attributes, which are not published: store them as fields",
-            Self::List => {
-                "is a list, and is published as an object: the URL option `?lists` publishes an array"
-            }
             Self::EqualValue => {
                 "was set to the value that it already had, which adds no record to a `?history` topic: use --stamp to publish \
                  every reading"
@@ -99,21 +95,14 @@ impl Store {
     }
 
     fn unpublished_part(&self, node: BagNode<'_>) -> Option<(Omission, Path<'static>)> {
-        let is_new = |omission| !self.omissions.logged.contains(&omission);
         let has_attributes = node
             .attributes()
             .iter()
             .any(|(name, _)| name.as_str() != STAMP && !marks::ALL.contains(&name.as_str()));
-        self.recorded().find_map(|recorded| {
-            let omission = if has_attributes && is_new(Omission::Attributes) {
-                Omission::Attributes
-            } else if is_new(Omission::List) && recorded.flattens(node) {
-                Omission::List
-            } else {
-                return None;
-            };
-            Some((omission, node.path())).filter(|(_, path)| recorded.covers(path))
-        })
+        let is_new = has_attributes && !self.omissions.logged.contains(&Omission::Attributes);
+        let path = is_new.then(|| node.path())?;
+        let is_published = self.recorded().any(|recorded| recorded.covers(&path));
+        is_published.then_some((Omission::Attributes, path))
     }
 
     /// Checks the derived values against the outlets, and against the path that a mirror copies.

@@ -211,11 +211,8 @@ impl Forwards {
             }
         }
         for (publishing, topic) in self.publishing.iter_mut().zip(options.topics) {
-            publishing.recorded = Some(
-                Recorded::new(&publishing.pattern)
-                    .with_lists(topic.has_lists)
-                    .with_stamps(topic.keeps_history),
-            );
+            publishing.recorded =
+                Some(Recorded::new(&publishing.pattern).with_stamps(topic.keeps_history));
             publishing.outlet.target = topic.shown;
             publishing.keeps_history = topic.keeps_history;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
+use dhlrs_bag::{Attributes, BagNode, Snapshot, WalkPosition, marks};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_trigger::node_bytes;
@@ -405,7 +405,8 @@ fn tree_page(
 ) -> (Vec<ReadRow>, Option<WalkPosition>) {
     let mut rows = Rows::default();
     let Some(node) = seen(&source.tree, &source.path.without_query(), read.view) else {
-        return (rows.list, None);
+        let item = || scalar_row(&source.tree, &source.path, read.view);
+        return (Vec::from_iter(source.top.clone().or_else(item)), None);
     };
     if from.is_none() {
         let top = source
@@ -454,6 +455,24 @@ pub(crate) fn seen<'a>(tree: &'a Snapshot, path: &Path<'_>, view: View) -> Optio
         View::Stored => tree.stored_node(path),
         View::Resolve | View::Cached => tree.node(path),
     }
+}
+
+/// Returns the row for an item of a list of scalars. `None`: the path selects no such item.
+pub(crate) fn scalar_row(tree: &Snapshot, path: &Path<'_>, view: View) -> Option<ReadRow> {
+    let list = seen(tree, &path.head(path.depth().checked_sub(1)?), view)?;
+    let mut row = row(&list, 0, String::new(), view);
+    let (index, item) = marks::scalar_item(row.value.as_ref()?, &path.last()?)?;
+    row.name = list
+        .path()
+        .child(&marks::scalar_label(index, item))
+        .ok()?
+        .to_string();
+    Some(ReadRow {
+        value: Some(item.clone()),
+        attributes: Attributes::new(),
+        resolver: None,
+        ..row
+    })
 }
 
 pub(crate) fn row(node: &BagNode<'_>, depth: u16, name: String, view: View) -> ReadRow {

@@ -3,14 +3,14 @@
 //! A read that waits for a resolver is parked in this module. When the answer comes, the read starts again at the
 //! beginning of its path, with all answers that it has received so far.
 
-pub(crate) mod notes;
+mod notes;
 mod overlays;
 mod resolved_rows;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use dhlrs_bag::{Attributes, BagNode, Content};
+use dhlrs_bag::{Attributes, BagNode, Content, marks};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_resolver::{
@@ -23,7 +23,7 @@ use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::derivations::Derivations;
-use crate::serving::reads::{Reads, Source};
+use crate::serving::reads::Reads;
 use crate::serving::resolve::resolved_rows::Located;
 use crate::state::State;
 
@@ -115,17 +115,9 @@ impl Resolving<'_> {
     ) {
         let Purpose::Read(read) = purpose else { return };
         let located = match &read.selection {
-            Selection::Pattern(_) => Ok(Located::Here(Box::new(Source {
-                tree: self.state.published.tree.clone(),
-                revision: self.state.revision(),
-                path: Path::default(),
-                top: None,
-                is_own: false,
-            }))),
+            Selection::Pattern(pattern) => self.matches(pattern, read.view),
             Selection::Path(path) => {
-                let placed = dhlrs_bag::marks::by_numbers(&self.state.published.tree, path);
-                let path = placed.unwrap_or_else(|| path.clone());
-                self.locate(now, id, &path, &read, deadline_ms, &mut had, out)
+                self.locate(now, (id, &caller), path, &read, deadline_ms, &mut had, out)
             }
         };
         let result = match located {
@@ -178,7 +170,7 @@ impl Resolving<'_> {
     fn locate(
         &mut self,
         now: Time,
-        reader: RequestId,
+        (reader, caller): (RequestId, &Caller),
         path: &Path<'static>,
         read: &Read,
         deadline_ms: u64,
@@ -186,6 +178,8 @@ impl Resolving<'_> {
         out: &mut Outputs,
     ) -> Result<Located, Refusal> {
         let mut trail = Trail::new(self.state.published.tree.clone(), path);
+        // A waiting read starts again on a newer tree.
+        caller.check_read(&trail.tree, &Path::ROOT)?;
         let mut root = None;
         // A derived value takes precedence over a resolver.
         let resolves = read.view == View::Resolve && !self.derivations.covers(path);
@@ -208,6 +202,7 @@ impl Resolving<'_> {
             };
             had.insert(lazy.slot.clone(), content.clone());
             let (inside, row) = self.enter(&trail, &lazy, &content)?;
+            caller.check_read(&inside.tree, &lazy.place)?;
             trail = inside;
             root = Some(row);
         }
@@ -280,7 +275,8 @@ impl Resolving<'_> {
             return;
         }
         let tree = self.state.published.tree.clone();
-        let target = path.without_query();
+        let placed = marks::by_numbers(&tree, path);
+        let target = placed.as_ref().unwrap_or(path).without_query();
         let node = tree.node(&target);
         let Some(slot) = self.slot_of(&target, node.as_ref()) else {
             let refusal = match node {

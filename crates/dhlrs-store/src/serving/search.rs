@@ -83,7 +83,7 @@ impl Searches {
             ));
             return out.push(Output::Answer { id, result });
         }
-        let shortcuts = self.shortcuts(&asked);
+        let shortcuts = self.shortcuts(&state.published.tree, &asked);
         if let Some(outcome) = scan::run_quickly(
             &state.published.tree,
             &shortcuts,
@@ -223,7 +223,12 @@ impl Searches {
                 continue;
             }
             let tree = state.published.tree.clone();
-            let shortcuts = self.shortcuts(&asked);
+            if let Err(refusal) = asked.caller.check_read(&tree, &dhlrs_path::Path::ROOT) {
+                let result = Err(refusal);
+                out.push(Output::Answer { id, result });
+                continue;
+            }
+            let shortcuts = self.shortcuts(&state.published.tree, &asked);
             let search = asked.search.clone();
             let search = Box::new(move || scan::run(&tree, &shortcuts, &search, timestamp(now)));
             self.note_running(state, asked);
@@ -259,8 +264,10 @@ impl Searches {
         self.running.insert(asked.id, (asked, state.revision()));
     }
 
-    fn shortcuts(&self, asked: &Asked) -> Shortcuts {
-        if scan::always_scans(&asked.search) {
+    fn shortcuts(&self, tree: &dhlrs_bag::Tree, asked: &Asked) -> Shortcuts {
+        // Indexes and live queries know records by label, so they cover neither a position nor a list of scalars.
+        let bag = tree.node(&asked.search.pattern.literal_prefix());
+        if scan::always_scans(&asked.search) || !bag.is_some_and(|bag| bag.is_bag()) {
             return Shortcuts::default();
         }
         Shortcuts {

@@ -4,12 +4,13 @@
 //! watch without flow-control credit falls behind. When it gets credit, it reads the changes from the replay window.
 
 mod branches;
+mod positions;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dhlrs_bag::{Change, Changes, NodeId, Snapshot};
+use dhlrs_bag::{Change, Changes, NodeId, Snapshot, marks};
 use dhlrs_path::{Path, Pattern, Step};
 use dhlrs_trigger::{
     Cursor, Departed, Inside, Interests, Kinds, Next, NotKept, Place, Selector, Target, Told,
@@ -27,6 +28,7 @@ use crate::serving::derivations::Derivations;
 use crate::serving::derived_values::derived_now;
 use crate::serving::replaced::Replaced;
 use crate::serving::watches::branches::Branches;
+use crate::serving::watches::positions::NumberedWatches;
 use crate::state::State;
 use crate::state::head::Head;
 
@@ -42,6 +44,7 @@ pub(crate) struct Watches {
     branches: Branches,
     branch_bytes_max: u64,
     interests: Interests,
+    numbered: NumberedWatches,
     seed: u64,
     /// The maximum number of watches.
     pub(crate) len_max: usize,
@@ -77,6 +80,7 @@ impl Watches {
             branches: Branches::default(),
             branch_bytes_max,
             interests: Interests::with_seed(seed),
+            numbered: NumberedWatches::default(),
             seed,
             len_max: WATCHES_MAX,
             by_id: BTreeMap::new(),
@@ -148,6 +152,7 @@ impl Watches {
     }
 
     pub(crate) fn end(&mut self, id: RequestId) {
+        self.numbered.remove(id);
         if self.by_id.remove(&id).is_some() {
             self.interests.remove(id.0);
         }
@@ -156,6 +161,7 @@ impl Watches {
     /// Ends all watches with this refusal.
     pub(crate) fn end_all(&mut self, refusal: &Refusal, out: &mut Outputs) {
         for id in std::mem::take(&mut self.by_id).into_keys() {
+            self.numbered.remove(id);
             self.interests.remove(id.0);
             let delivery = Delivery::Ended(Box::new(refusal.clone()));
             out.push(Output::Deliver { id, delivery });
@@ -176,6 +182,7 @@ impl Watches {
         if self.window.push_with(changes.clone(), departed).is_err() {
             return;
         }
+        let outdated = self.numbered.outdated(&changes, &concerned, &head.bag);
         for interest in concerned {
             let id = RequestId(interest.key);
             let Some(watching) = self.by_id.get_mut(&id) else {
@@ -200,6 +207,11 @@ impl Watches {
             // No revision since the watch's last delivery affected the watch, so it continues at this revision.
             watching.cursor = self.window.begin_at_last();
             watching.behind = true;
+        }
+        for (id, refusal) in outdated {
+            self.end(id);
+            let delivery = Delivery::Ended(Box::new(refusal));
+            out.push(Output::Deliver { id, delivery });
         }
         self.keep(changes.meta.revision, inside, replaced);
     }
@@ -489,6 +501,9 @@ impl Watches {
         };
         let from = head.start_at(cursor.revision());
         let (target, at) = self.watch_target(state, watch, &cursor)?;
+        if let Target::Pattern(pattern) = &target {
+            self.numbered.insert(id, pattern, &state.published.tree)?;
+        }
         let node = at.as_ref().map(|place| place.id);
         // The current derived values are labelled with the revision before the requested revision. Thus, if the watch
         // is disconnected after receiving the values, it requests the same revision again.
@@ -501,6 +516,7 @@ impl Watches {
         });
         let first = first.filter(|first| !first.list.is_empty());
         if !self.begin(id, target, at, watch, cursor, first) {
+            self.numbered.remove(id);
             let message = "no more watches can be opened: close some";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
@@ -508,7 +524,7 @@ impl Watches {
     }
 
     /// Returns the target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path
-    /// with `#` steps binds to the node that it currently refers to, or to the node of an earlier stream. That node may
+    /// with `#` steps or positions binds to the node that it currently refers to, or to the node of an earlier stream. That node may
     /// be gone; then the watch is notified of changes to the node's former ancestors.
     fn watch_target(
         &self,
@@ -534,9 +550,11 @@ impl Watches {
             let pattern = pattern.map_err(|error| invalid(error.to_string()))?;
             return Ok((Target::Pattern(pattern), None));
         }
+        let placed = marks::by_numbers(tree, path);
+        let found = tree.node(placed.as_ref().unwrap_or(path));
         let named = match watch.node {
             Some(id) => Some(id),
-            None if is_bound => tree.node(&path.without_query()).map(|node| node.id()),
+            None if is_bound || placed.is_some() && found.is_some() => found.map(|node| node.id()),
             None => {
                 let pattern = Pattern::subtree_of(path);
                 let pattern = pattern.map_err(|error| Refusal::new(RefusalKind::Invalid, error))?;

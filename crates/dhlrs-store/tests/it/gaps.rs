@@ -338,7 +338,7 @@ fn archived(records: Option<&'static str>, versions: &[&str]) -> String {
     gateway.remove("now.doc.note");
     gateway.remove("now.doc");
     assert!(!has_gap(&mut gateway));
-    let recorded = dhlrs_store::Recorded::new(&"site.*".parse().unwrap()).with_lists(true);
+    let recorded = dhlrs_store::Recorded::new(&"site.*".parse().unwrap());
     recorded
         .body(gateway.centre.store.published(), &path("site.doc"))
         .unwrap()

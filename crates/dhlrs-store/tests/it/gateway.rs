@@ -200,7 +200,6 @@ impl Gateway {
             spares_unknown: options.spares_unknown,
             topics: vec![TopicOptions {
                 shown: "history".to_owned(),
-                has_lists: false,
                 keeps_history: true,
             }],
             spool: options.is_logged.then(|| self.spool.clone() as _),

@@ -97,17 +97,16 @@ fn a_resolver_runs_again_after_a_panic() {
 }
 
 #[test]
-fn a_path_into_a_list_of_scalars_is_refused() {
+fn a_path_reads_an_item_of_a_list_of_scalars() {
     let mut tree = tree();
     tree.set_from("recent", &["a", "b"]).unwrap();
-    assert_eq!(
-        tree.get("recent.#0").unwrap_err().kind(),
-        TreeErrorKind::WrongType
-    );
-    assert_eq!(
-        tree.remove("recent.0").unwrap_err().kind(),
-        TreeErrorKind::WrongType
-    );
+    tree.resolve("lazy", Duration::MAX, |_| Ok(["a", "b"]))
+        .unwrap();
+    for path in ["recent.1", "recent.#1", "lazy.1", "lazy.#-1"] {
+        assert_eq!(tree.get(path).unwrap(), Some("b".into()), "{path}");
+    }
+    assert_eq!(tree.get("recent.2").unwrap(), None);
+    assert!(tree.on("recent.1", |_, _| Flow::Continue).is_err());
 }
 
 #[test]

@@ -307,7 +307,12 @@ impl Follower {
             return Ok(());
         }
         let around = Self::watched_for(&self.path);
-        let watch = self.handle.watch(around).credit(1).timeout(self.timeout);
+        let watch = self
+            .handle
+            .watch(around)
+            .covering_positions(true)
+            .credit(1)
+            .timeout(self.timeout);
         (self.watch, self.is_read) = (Some(watch.await?), false);
         Ok(())
     }

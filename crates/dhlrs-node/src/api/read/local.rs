@@ -34,7 +34,7 @@ pub enum LocalLookup<'a> {
     /// No resolver provides an ancestor, and none is bound at or below the bag node.
     Found(BagNode<'a>),
     Missing,
-    /// The read may run a resolver, search a bag, or get a note.
+    /// The read may run a resolver, search a bag, or look into a list.
     NeedsStore,
 }
 
@@ -59,7 +59,9 @@ impl LocalTree {
         let mut node = self.0.tree.root();
         for step in path.steps() {
             let label = step.label().unwrap_or_default();
-            if node.resolver().is_some() || marks::is_number(label) && marks::is_marked_list(node) {
+            let is_in_list = node.value().is_some_and(|value| value.as_list().is_some())
+                || marks::is_number(label) && marks::is_marked_list(node);
+            if node.resolver().is_some() || is_in_list {
                 return LocalLookup::NeedsStore;
             }
             match node.child(label) {

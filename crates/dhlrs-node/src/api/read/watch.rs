@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use dhlrs_bag::ChangeKind;
+use dhlrs_bag::{ChangeKind, marks};
 use dhlrs_engine::CallId;
 use dhlrs_engine::Input;
 use dhlrs_path::{ParsePathError, StoreName};
@@ -43,6 +43,7 @@ pub struct WatchBuilder {
     live: Option<Box<LiveSearch>>,
     credit: u32,
     ends_if_away: bool,
+    covers_positions: bool,
     timeout: Duration,
 }
 
@@ -56,6 +57,7 @@ impl WatchBuilder {
             live: None,
             credit: WATCH_CREDIT,
             ends_if_away: false,
+            covers_positions: false,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
         }
     }
@@ -83,6 +85,14 @@ impl WatchBuilder {
     /// resumes.
     pub fn ends_if_away(mut self, ends: bool) -> Self {
         self.ends_if_away = ends;
+        self
+    }
+
+    /// If a number in the path is a position, watches the whole list, because any of its changes can bring another item
+    /// there. For a caller that reads the path again after each event.
+    #[doc(hidden)]
+    pub fn covering_positions(mut self, covers: bool) -> Self {
+        self.covers_positions = covers;
         self
     }
 
@@ -130,42 +140,57 @@ impl IntoFuture for WatchBuilder {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let bag_note = self.note().map(Box::new);
-            let watch = WatchRequest {
+            let mut watch = WatchRequest {
                 selection: self.selection?,
                 from: self.from,
                 kinds: self.kinds,
                 credit: self.credit,
                 node: None,
             };
-            let begun = match self.handle.is_of_any_member() {
-                true => {
-                    at_any_member(self.timeout, |left| {
-                        begin(
-                            &self.handle,
-                            watch.clone(),
-                            self.live.clone(),
-                            self.ends_if_away,
-                            left,
-                        )
-                    })
-                    .await
-                }
-                false => {
+            loop {
+                let attempt = |timeout| {
                     begin(
                         &self.handle,
-                        watch,
-                        self.live,
+                        watch.clone(),
+                        self.live.clone(),
                         self.ends_if_away,
-                        self.timeout,
+                        timeout,
                     )
-                    .await
+                };
+                let begun = if self.handle.is_of_any_member() {
+                    at_any_member(self.timeout, attempt).await
+                } else {
+                    attempt(self.timeout).await
+                };
+                let has_position = match &begun {
+                    Ok(begun) => begun.is_bound,
+                    Err(error) => error.refusal() == Some(RefusalKind::BadPosition),
+                };
+                match before_last_number(&watch.selection) {
+                    Some(wider) if self.covers_positions && has_position => watch.selection = wider,
+                    _ => {
+                        let mut begun = begun?;
+                        begun.bag_note = bag_note;
+                        return Ok(begun);
+                    }
                 }
-            };
-            let mut begun = begun?;
-            begun.bag_note = bag_note;
-            Ok(begun)
+            }
         })
     }
+}
+
+/// Selects the bag in which the last number of a selection applies, with its descendants.
+fn before_last_number(selection: &Selection) -> Option<Selection> {
+    let path = match selection {
+        Selection::Path(path) => path.borrowed(),
+        Selection::Pattern(pattern) => pattern.literal_prefix(),
+    };
+    let numbers = path
+        .step_texts()
+        .enumerate()
+        .filter(|(_, step)| marks::is_number(step));
+    let bag = path.head(numbers.last()?.0).without_query().into_owned();
+    Some(Selection::Path(bag))
 }
 
 async fn begin(
@@ -202,6 +227,7 @@ async fn begin(
             watch,
             ends_if_away,
             timeout_ms,
+            principal: handle.principal.clone(),
         },
     };
     permit.send(Command::Call {
@@ -218,6 +244,7 @@ async fn begin(
             call,
         },
         from: None,
+        is_bound: false,
         credit,
         taken: 0,
         incoming,
@@ -229,7 +256,8 @@ async fn begin(
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
     match begun.ok_or_else(|| handle.shared.closed())?? {
-        Reply::Watching { from, .. } => {
+        Reply::Watching { from, node } => {
+            stream.is_bound = node.is_some();
             stream.from = Some(from);
             Ok(stream)
         }
@@ -243,6 +271,8 @@ pub struct Watch {
     life: Life,
     /// Set when the watch starts, before it is returned to the caller.
     from: Option<Revision>,
+    /// Whether the watch follows one bag node, wherever it moves.
+    is_bound: bool,
     credit: u32,
     /// The number of consumed changes whose credit has not been returned yet.
     taken: u32,

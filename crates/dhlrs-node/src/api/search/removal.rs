@@ -1,6 +1,6 @@
 //! The removal of the records that a search finds.
 
-use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_bag::{Edit, GuardedEdit, marks};
 use dhlrs_wire::{EXTRAS_MAX, Note, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
 
 use super::{Hit, SearchBuilder};
@@ -45,12 +45,15 @@ impl SearchBuilder {
             .into());
         }
         let mut left = self.limit.unwrap_or(usize::MAX);
+        let mut page = SEARCH_RECORDS_MAX;
         while left > 0 {
-            let hits = search
-                .clone()
-                .limit(left.min(SEARCH_RECORDS_MAX))
-                .ask()
-                .await?;
+            let hits = search.clone().limit(left.min(page)).ask().await?;
+            // The first removal from a list of scalars converts it to a bag, which counts as a change of all its items.
+            // So each transaction needs a search of its own.
+            if hits.records.len() > EXTRAS_MAX && hits.records.iter().any(is_scalar_item) {
+                page = EXTRAS_MAX;
+                continue;
+            }
             left = left.saturating_sub(hits.records.len());
 
             removed.note_details = hits.note_details;
@@ -95,4 +98,13 @@ impl SearchBuilder {
             .await
             .map(drop)
     }
+}
+
+fn is_scalar_item(hit: &Hit) -> bool {
+    hit.row.value.is_some()
+        && hit
+            .path
+            .step_texts()
+            .next_back()
+            .is_some_and(marks::is_first_label)
 }

@@ -50,10 +50,18 @@ impl Facts {
                 _ => Value::Null,
             },
             Origin::Path(below) => {
-                let node = node.stored_node(below).or_else(|| {
-                    below.step_texts().find(|step| marks::is_number(step))?;
-                    tree.stored_node(&marks::by_numbers(tree, &path.join(below).ok()?)?)
-                });
+                let placed = marks::by_numbers_below(node, below);
+                let below = placed.as_ref().unwrap_or(below);
+                let scalar_item = || {
+                    let list =
+                        node.stored_node(&below.parent().filter(|_| below.query().is_none())?)?;
+                    Some(
+                        marks::scalar_item(list.stored_value()?, &below.last()?)?
+                            .1
+                            .clone(),
+                    )
+                };
+                let node = node.stored_node(below);
                 let attribute = below.query();
                 let attribute = attribute.and_then(|query| query.names().next());
                 let found = node.and_then(|node| match attribute {
@@ -63,7 +71,7 @@ impl Facts {
                         .cloned()
                         .or_else(|| self.list_or_mismatch(field, node)),
                 });
-                found.unwrap_or_default()
+                found.or_else(scalar_item).unwrap_or_default()
             }
             _ => Value::Null,
         };
@@ -100,8 +108,13 @@ impl Facts {
     /// Whether a fact may have changed after a revision. O(bag nodes of the facts).
     pub(super) fn changed_since(&self, tree: &Snapshot, revision: u64) -> bool {
         let is_later = |path: &Path<'_>| {
-            tree.stored_node(path)
-                .is_some_and(|node| node.revision() > revision)
+            // The item at a position changes with its list.
+            let list = marks::list_along(tree, path);
+            let placed = marks::by_numbers(tree, path);
+            let mut nodes = list
+                .into_iter()
+                .chain(tree.stored_node(placed.as_ref().unwrap_or(path)));
+            nodes.any(|node| node.revision() > revision)
         };
         self.places
             .paths(tree)

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{
     Attributes, BagNode, BranchBuilder, Content, Edit, GuardedEdit, Label, Name, Row, Snapshot,
     Text, Timestamp, Value,
@@ -86,6 +87,7 @@ impl<'a> Difference<'a> {
             let others = others.filter(|child| !is_field(child.label().as_str()));
             self.gone.extend(others.map(|child| child.path()));
             self.used.insert(path.clone());
+            self.keep_objects(&path);
             for (name, value) in fields {
                 let is_same = node.child(&name).and_then(|field| field.stored_value());
                 if is_same != Some(&value)
@@ -106,13 +108,29 @@ impl<'a> Difference<'a> {
             self.used.insert(own);
         }
         let edit = Edit::Set {
-            path,
+            path: path.clone(),
             content: Some(content.into()),
             attributes: Some(attributes),
             position: None,
             overwrite: true,
         };
         self.edits.push(edit.into());
+        self.keep_objects(&path);
+    }
+
+    /// Marks each bag along the path that has the key 0 as an object. Without the mark, it could read as a list.
+    fn keep_objects(&mut self, path: &Path<'_>) {
+        for (depth, step) in path.step_texts().enumerate().skip(1) {
+            let bag = path.head(depth);
+            let is_marked = |bag: BagNode<'_>| Shape::of(bag.attributes()).is_some();
+            if step == "0" && !self.tree.stored_node(&bag).is_some_and(is_marked) {
+                let edit = Edit::SetAttributes {
+                    path: bag.into_owned(),
+                    attributes: marks::attribute(marks::SHAPE, Shape::Object.name()),
+                };
+                self.edits.push(edit.into());
+            }
+        }
     }
 
     /// Writes the new state of a match, and removes its previous state.

@@ -51,6 +51,8 @@ impl Cursor {
                 records
                     .between(places, is_descending)
                     .take(NEIGHBOURS)
+                    // The id of an overlay may belong to another record in the next search.
+                    .take_while(|node| !node.is_overlay())
                     .map(|node| node.id())
                     .collect()
             };

@@ -6,6 +6,7 @@ mod query;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::marks::{self, NumberedPattern};
 use dhlrs_bag::{Change, Changes, Label, Snapshot, Tree};
 use dhlrs_path::Pattern;
 use dhlrs_trigger::{Interests, Kinds, Target};
@@ -30,6 +31,8 @@ pub(crate) struct LiveQueries {
     tokens: BTreeMap<RequestId, u64>,
     /// The pattern index, which maps a change to keys of `groups`.
     interests: Interests,
+    /// For the groups whose literal prefix has a number: the changes that can move the prefix to another bag.
+    lists: Interests,
     groups: BTreeMap<u64, Group>,
     /// The key of each pattern's group: the number of the request that created the group.
     group_keys: BTreeMap<String, u64>,
@@ -84,6 +87,7 @@ impl LiveQueries {
                 self.groups.remove(&key);
                 self.group_keys.remove(query.search.pattern.as_str());
                 self.interests.remove(key);
+                self.lists.remove(key);
             }
         }
     }
@@ -103,6 +107,14 @@ impl LiveQueries {
     pub(super) fn begin_search(&mut self, token: u64, id: RequestId, tree: &Snapshot) {
         if let Some(query) = self.by_token.get_mut(&token) {
             query.begin_search(id, tree);
+            let pattern = &query.search.pattern;
+            if let Some(&key) = self.group_keys.get(pattern.as_str())
+                && let Some(lists) = lists_of(pattern, tree)
+            {
+                self.lists.remove(key);
+                // This index has no more keys than `interests`, so it has room.
+                _ = self.lists.insert(key, lists, Kinds::ALL);
+            }
         }
     }
 
@@ -158,7 +170,8 @@ impl LiveQueries {
         }
         let mut by_group = BTreeMap::<u64, Vec<&Change>>::new();
         for changes in revisions {
-            for interest in self.interests.matching(changes) {
+            let of_lists = self.lists.matching(changes);
+            for interest in self.interests.matching(changes).into_iter().chain(of_lists) {
                 let matching = interest
                     .matching
                     .iter()
@@ -171,8 +184,19 @@ impl LiveQueries {
             let Some(group) = self.groups.get_mut(&key) else {
                 continue;
             };
+            let has_position = group.numbered.as_ref().is_some_and(|numbered| {
+                let mut paths = changes
+                    .iter()
+                    .flat_map(|change| change.old_path.iter().chain([&change.path]));
+                paths.any(|path| {
+                    trees
+                        .iter()
+                        .any(|tree| numbered.list_near(tree, path).is_some())
+                })
+            });
             let touched = Touched::by(&group.pattern, changes);
-            let mut touches_all = touched.is_replaced || touched.is_reordered(trees);
+            let mut touches_all =
+                has_position || touched.is_replaced || touched.is_reordered(trees);
             for path in touched.records.values() {
                 touches_all |= steps > TICKET_STEPS_MAX;
                 if touches_all {
@@ -211,6 +235,20 @@ impl LiveQueries {
         added.map_err(|error| Refusal::new(RefusalKind::Overloaded, error))?;
         self.group_keys.insert(pattern.as_str().to_owned(), key);
         Ok(key)
+    }
+}
+
+/// Matches the list in which a number of the pattern's literal prefix is a position, or the place where such a list may
+/// appear. `None`: the prefix has no number.
+fn lists_of(pattern: &Pattern, tree: &Tree) -> Option<Pattern> {
+    let prefix = pattern.literal_prefix();
+    match marks::list_along(tree, &prefix) {
+        Some(list) => Pattern::subtree_of(&list.path()).ok(),
+        None => Some(
+            NumberedPattern::new(&prefix.as_str().parse().ok()?)?
+                .parents()
+                .clone(),
+        ),
     }
 }
 

@@ -1,17 +1,15 @@
 //! The notes of a search.
 
-use dhlrs_bag::{Tree, Value};
+use dhlrs_bag::Value;
 use dhlrs_rules::{FormulaNote, RecordField};
 use dhlrs_wire::{Note, NoteKind, SEARCH_FIELDS_MAX, Search};
 
 use super::criteria::Criteria;
 use super::order::Ranked;
 use super::rows::Rows;
-use crate::serving::resolve::notes::scalar_list_note;
 
 /// Without `has_seen_all`, a field that the visited records lack may exist in the other records.
 pub(super) fn of(
-    tree: &Tree,
     search: &Search,
     criteria: &Criteria,
     rows: &Rows,
@@ -39,7 +37,6 @@ pub(super) fn of(
     nan.into_iter()
         .chain(of_formulas)
         .chain(of_rows)
-        .chain(scalar_list_note(tree, &search.pattern))
         .take(SEARCH_FIELDS_MAX)
         .collect()
 }

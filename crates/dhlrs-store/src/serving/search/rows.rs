@@ -1,7 +1,7 @@
 //! Converts the matching records to pages of rows, or to JSON.
 
-use dhlrs_bag::BagNode;
 use dhlrs_bag::formats::{append_document, append_text};
+use dhlrs_bag::{BagNode, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 
@@ -76,6 +76,11 @@ impl Rows {
         let path = record.path();
         let mut rows = vec![row(&record, 0, path.to_string(), View::Cached)];
         self.bytes += rows[0].encoded_bytes();
+        let placed = Vec::from_iter(
+            self.fields
+                .iter()
+                .map(|(field, _)| marks::by_numbers_below(record, field)),
+        );
         let mut walk = record.walk().in_list_order();
         while !self.is_shallow
             && self.bytes <= RESULT_BYTES_MAX
@@ -83,6 +88,7 @@ impl Rows {
         {
             if !self.fields.is_empty()
                 && !self.chooses(
+                    &placed,
                     &visited.node.path().tail(usize::from(visited.depth) + 1),
                     visited.node.is_bag(),
                 )
@@ -118,9 +124,11 @@ impl Rows {
         absent.map(|(path, _)| format!("no returned record has the field `{path}`"))
     }
 
-    fn chooses(&mut self, path: &Path<'_>, is_bag: bool) -> bool {
+    /// `placed` has each field with the record's labels in place of its positions, if it has any.
+    fn chooses(&mut self, placed: &[Option<Path<'static>>], path: &Path<'_>, is_bag: bool) -> bool {
         let mut is_chosen = false;
-        for (field, is_seen) in &mut self.fields {
+        for ((field, is_seen), placed) in self.fields.iter_mut().zip(placed) {
+            let field = placed.as_ref().unwrap_or(field);
             *is_seen |= path.starts_with(field);
             is_chosen |= path.starts_with(field) || is_bag && field.starts_with(path);
         }

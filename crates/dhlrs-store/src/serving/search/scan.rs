@@ -1,8 +1,8 @@
 //! One search on one tree.
 
-use dhlrs_bag::{Timestamp, Tree};
+use dhlrs_bag::{Timestamp, Tree, marks};
 use dhlrs_rules::{FieldTest, Formula};
-use dhlrs_wire::{Refusal, Search};
+use dhlrs_wire::{Refusal, RefusalKind, Search};
 
 use super::criteria::{Criteria, regexes_in};
 use super::cursor::Cursor;
@@ -23,6 +23,9 @@ pub(super) fn run(
     search: &Search,
     now: Timestamp,
 ) -> Result<Outcome, Refusal> {
+    let expanded = marks::expanded(tree, &search.pattern)
+        .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
+    let tree = expanded.as_deref().unwrap_or(tree);
     find(tree, shortcuts, search, Criteria::new(search, now)?)
 }
 
@@ -122,7 +125,7 @@ fn find(
         .transpose()?;
     let has_seen_all = plan.is_scan()
         && (search.counts || search.sort.is_some() || search.after.is_none() && after.is_none());
-    let mut notes = notes::of(tree, search, &criteria, &rows, has_seen_all);
+    let mut notes = notes::of(search, &criteria, &rows, has_seen_all);
     // If the search produced a note, the field may be misspelt.
     let wants_index = criteria.visits >= SLOW_VISITS_MIN + taken as u64
         && notes.is_empty()

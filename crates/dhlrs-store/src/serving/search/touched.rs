@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Change, ChangeKind, Tree, marks};
+use dhlrs_bag::{Change, ChangeKind, Shown, Tree, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
 /// The published tree before and after some changes.
@@ -58,7 +58,10 @@ impl<'a> Touched<'a> {
                     ChangeKind::Move | ChangeKind::Rename | ChangeKind::Replace => {
                         touched.is_replaced = true
                     }
-                    _ => touched.is_replaced |= change.old.is_branch() || change.new.is_branch(),
+                    _ => {
+                        touched.is_replaced |=
+                            has_children(&change.old) || has_children(&change.new)
+                    }
                 }
             }
         }
@@ -75,4 +78,9 @@ impl<'a> Touched<'a> {
                 was != is
             })
     }
+}
+
+/// The items of a list of scalars are records too.
+fn has_children(shown: &Shown) -> bool {
+    shown.is_branch() || matches!(shown, Shown::Scalar(value) if value.as_list().is_some())
 }

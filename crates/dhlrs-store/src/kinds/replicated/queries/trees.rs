@@ -1,7 +1,7 @@
 //! Reads of trees other than the current tree: past trees, named views, and trees that reducers build from non-tree
 //! events.
 
-use dhlrs_bag::{Bag, Label, Name, Snapshot, Tree, Value};
+use dhlrs_bag::{Bag, Label, Name, Snapshot, Tree, Value, marks};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
@@ -111,7 +111,9 @@ impl Replicated {
             let mut bag = Bag::new();
             past.show(&past.whole_view(), &mut bag, revision.number);
             let (tree, path) = (bag.snapshot(), path_of(&read));
-            let path = path_in(&present, &tree, &path).unwrap_or(path);
+            let path = marks::by_numbers(&tree, &path)
+                .or_else(|| path_in(&present, &tree, &path))
+                .unwrap_or(path);
             Ok(Computed::Pages(pages(read, (tree, path), revision)))
         })
     }

@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::marks::NumberedPattern;
 use dhlrs_bag::{BagNode, Value};
 use dhlrs_path::Pattern;
 use dhlrs_rules::{RecordField, value_order};
@@ -11,6 +12,8 @@ use dhlrs_rules::{RecordField, value_order};
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) pattern: Pattern,
+    /// `None`: the pattern has no number.
+    pub(super) numbered: Option<NumberedPattern>,
     /// For each field, the tokens of the queries ordered by the tested value.
     by_field: BTreeMap<String, (RecordField, BTreeSet<(Key, u64)>)>,
     /// The tokens of the queries without an equality test.
@@ -22,8 +25,9 @@ pub(super) struct Group {
 struct Key(Value);
 
 impl Group {
-    pub(super) const fn new(pattern: Pattern) -> Self {
+    pub(super) fn new(pattern: Pattern) -> Self {
         Self {
+            numbered: NumberedPattern::new(&pattern),
             pattern,
             by_field: BTreeMap::new(),
             others: BTreeSet::new(),

@@ -1,0 +1,48 @@
+//! Resolves the list positions in requests that name one path. Reads, queries, watches and writes resolve their own.
+
+use dhlrs_bag::marks;
+use dhlrs_path::Path;
+use dhlrs_wire::{ReadTree, Refusal, Request, RequestEffect, Selection, views};
+
+use crate::machine::Store;
+use crate::request::Caller;
+
+impl Store {
+    /// Replaces the positions in a request's path with labels. Refuses a read whose scope would select a position.
+    pub(super) fn place_positions(
+        &self,
+        caller: &Caller,
+        request: &mut Request,
+    ) -> Result<(), Refusal> {
+        let head = &self.state.head.bag;
+        if !caller.numbered_scopes.is_empty() && request.facts().effect == RequestEffect::Reads {
+            caller.check_read(head, &Path::ROOT)?;
+            caller.check_read(&self.state.published.tree, &Path::ROOT)?;
+        }
+        let place = |path: &mut Path<'static>| {
+            if let Some(placed) = marks::by_numbers(head, path) {
+                *path = placed;
+            }
+        };
+        match request {
+            Request::TimeToLive { path, .. } | Request::ExpiringPaths { path, .. } => place(path),
+            Request::History(history) => place(&mut history.path),
+            Request::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if name.as_str() == views::CONFLICTS) => {
+                if let Selection::Path(path) = &mut read.selection {
+                    place(path);
+                }
+            }
+            Request::ChangeLog(log) => {
+                let prefix = log.pattern.literal_prefix();
+                let rest = log.pattern.as_str().strip_prefix(prefix.as_str());
+                if let (Some(placed), Some(rest)) = (marks::by_numbers(head, &prefix), rest)
+                    && let Ok(pattern) = format!("{placed}{rest}").parse()
+                {
+                    log.pattern = pattern;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
