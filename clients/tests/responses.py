@@ -238,7 +238,7 @@ def expire_and_attach(call: Caller, store: str) -> None:
 
 def read(call: Caller, store: str, bag: str) -> None:
     endings = ["", "?typed", "?ttl", "?children&limit=1", "/**", "/*%3Fcolour", "/*%3F"]
-    endings += ["/o1%3F?typed", "?lists", "?files", "?items"]
+    endings += ["/o1%3F?typed", "?lists", "?items"]
     endings += ["/*?count&desc&sort=total&fields=total&limit=1"]
     endings += ['/*?where=total>$least&args={"least":1}']
     for ending in endings:
@@ -251,16 +251,17 @@ def read(call: Caller, store: str, bag: str) -> None:
 def edit_documents(call: Caller, store: str) -> None:
     call("PUT", f"{store}/todo?parts", [{"n": 1}])
     call("PUT", f"{store}/todo?confirm", [{"n": 1}])
-    call("PUT", f"{store}/todo?update&files", [{"n": 2}])
+    call("PUT", f"{store}/todo?update", [{"n": 2}])
     label = call("POST", f"{store}/todo?at=0", {"n": 3}, 201)["label"]
     for side in ("before", "after"):
         call("POST", f"{store}/todo?{side}={label}", {"n": 4}, 201)
     call("POST", f"{store}/todo/{label}?move&at=-1")
     call("POST", f"{store}/todo/%230?move&to=done")
     call("DELETE", f'{store}/todo/*?where=n>$n&args={{"n":3}}')
-    call("PATCH", f"{store}/box?files", {"a": 1})
+    call("PATCH", f"{store}/box", {"a": 1})
     transactions = store.replace("/stores/", "/transactions/")
-    call("POST", f"{transactions}?files", [{"op": "remove", "path": "box"}])
+    call("POST", transactions, [{"op": "remove", "path": "box"}])
+    call("POST", f"{transactions}?upload&name=a.json", {"a": 1})
     call("GET", f"{store}/todo", status=304, If_None_Match="*")
 
 

@@ -12,7 +12,7 @@ export async function showDrafts(field, unsent) {
   const drafts = unsent.filter(({ draft }) => draft);
   const [events, teams] = await Promise.all([field.drafts(), field.get("teams")]);
   const rows = await Promise.all(drafts.slice(0, SHOWN_DRAFTS_MAX).map(async ({ path, record }) => {
-    const present = await field.get(path, { files: true });
+    const present = await field.get(path);
     // After a new invitation, a draft can come from any team, also from a lost phone.
     const bylines = new Set(events.filter((event) => `${event.path}.`.startsWith(`${path}.`)).map((event) => bylineOf(event, teams)));
     return { path, title: placeOf(present ?? record), text: [differenceOf(present, record), ...bylines].join("\n") };

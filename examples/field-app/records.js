@@ -11,7 +11,7 @@ export const RECORDS = "surveys.*";
 
 /** @type {(field: Replica, unsent: UnsentRecord[], disputed: Set<string>, limit: number) => Promise<void>} */
 export async function showRecords(field, unsent, disputed, limit) {
-  const query = { sort: "time", desc: true, count: true, files: true, limit };
+  const query = { sort: "time", desc: true, count: true, limit };
   const [{ rows, count, more }, visits] = await Promise.all([field.query(RECORDS, query), field.get("visits")]);
   const own = unsent.filter(({ record }) => record !== null).reverse();
   const paths = new Set(own.map(({ path }) => path));

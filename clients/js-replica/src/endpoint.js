@@ -13,7 +13,7 @@ import { Turns } from "./turns.js";
 /** @type {Record<string, string>} */
 const OPS = { GET: "get", PUT: "set", PATCH: "patch", POST: "append", DELETE: "remove" };
 /** The options that choose another call. */
-const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "move", "restore", "token", "why"];
+const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "move", "restore", "token", "upload", "why"];
 
 export class Endpoint {
   turns = new Turns();
@@ -69,7 +69,7 @@ export class Endpoint {
   /** @type {(url: string, request: Request) => Promise<{ json: any, revision: string, incompleteUntil?: string }>} */
   async json(url, request) {
     const call = callOf(url, request);
-    if (call.op === "attach") Object.assign(call, attachmentOf(request));
+    if (call.op === "attach" || call.op === "upload") Object.assign(call, attachmentOf(request));
     const { text, revision = "" } = await this.call(call, request);
     // These lists have the time of their cut in the place of a revision.
     if (["conflicts", "history"].includes(call.op)) return { json: this.parse(text), revision: "", incompleteUntil: revision || undefined };
@@ -85,11 +85,11 @@ export class Endpoint {
   /** @type {(url: string, options: StreamOptions) => AsyncGenerator<{ name: string, id: string, data: string }, void>} */
   async *events(url, { after, signal, onConnection }) {
     const [path, search] = url.split("?");
-    const { whole, items, state, limit, desc, count, files, ...rest } = Object.fromEntries(new URLSearchParams(search));
+    const { whole, items, state, limit, desc, count, ...rest } = Object.fromEntries(new URLSearchParams(search));
     if ((whole ?? items ?? limit) === undefined) {
       throw new DhlrsError("unsupported", "a browser replica supports `watch` only with `items`", { hint: "use `follow`" });
     }
-    const flags = { desc: desc === "", count: count === "", files: files === "", items: items === "" || undefined };
+    const flags = { desc: desc === "", count: count === "", items: items === "" || undefined };
     const call = callOf(path, { query: { ...rest, ...flags, limit: limit && Number(limit) } });
     if (call.op === "query") call.follow = `${this.#store} ${url}`;
     const read = () => this.call(call).catch((error) => (error.kind === "missing" ? { text: "null", revision: "" } : Promise.reject(error)));
@@ -171,7 +171,7 @@ function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
   if (method === "GET") return call;
   const condition = headers["If-None-Match"] ? "missing" : headers["If-Match"]?.replace(/^\*$/, "present").replaceAll('"', "");
   // For the engine, `at` is the time of a read.
-  return { ...call, at: undefined, index: options.at, condition, key: crypto.randomUUID(), body: attachment ? undefined : body };
+  return { ...call, at: undefined, index: options.at, condition, key: crypto.randomUUID(), body: attachment || op === "upload" ? undefined : body };
 }
 
 /** @param {Request} request */

@@ -136,7 +136,7 @@ test("the form presets no answer and survives reloads, and an attached document 
   assert.equal(await page.locator("body :is([src], [href], [data], svg)").count(), 0);
 
   await base.meets(await phone.open(page));
-  const { rows: [{ path, value }, ...others] } = await base.field.query("surveys.*", { files: true });
+  const { rows: [{ path, value }, ...others] } = await base.field.query("surveys.*");
   assert.deepEqual([await contentAt(base, `${path}.photo`), value.photo.$file.type, others], [photo, "image/svg+xml", []]);
   assert.equal(await page.evaluate(async (file) => (await self.field.fetchFile(file)).type, value.photo.$file), "application/octet-stream");
 });

@@ -24,7 +24,7 @@ test("the export has the same whole records and files before and after a revocat
   for (const trees of [5, 6]) await call(page, "set", "plots.east.trees", trees);
   await call(page, "remove", "plots.west");
   await call(page, "add", "visits", 1);
-  const shown = await call(page, "get", "plots", { files: true });
+  const shown = await call(page, "get", "plots");
   const records = [["plots.east", shown.east], ["plots.n\\.1", shown["n.1"]], ["plots.west", null]];
 
   async function exports(draft) {

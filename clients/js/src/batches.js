@@ -20,7 +20,7 @@ const PROBE_MS_MAX = 2_000;
 /** A batch that has no answer after this time has used up the attempt of its calls. Their keys may even have expired. */
 const RESEND_MS_MAX = 5_000;
 /** A node would return these calls unexecuted: patterns, positions, attributes, and options that may wait. */
-const SLOW_URL = /^[^?]*(\*|%23|%3F)|[?&](?!(add|base|expire|files|keyed|list|lock|reason|ttl|update)\b)/;
+const SLOW_URL = /^[^?]*(\*|%23|%3F)|[?&](?!(add|base|expire|keyed|list|lock|reason|ttl|update)\b)/;
 
 const immediate = builtIn("timers")?.setImmediate;
 /** @type {(task: () => void) => void} In Node, a round includes the callbacks of all ready sockets. A fake timer might never fire. */

@@ -9,14 +9,13 @@ import { OwnWrites } from "./own-writes.js";
 import { isPattern, namesAttributes, pathOf, segmentOf } from "./paths.js";
 import { Caller } from "./present-user.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
-import { RowFiles, mayHaveRowFiles } from "./row-files.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
 import { UpdateTurn, attributed } from "./update-turn.js";
 import { revive } from "./values.js";
 import { View } from "./view.js";
 import { warn, warnOfQueryNotes } from "./warnings.js";
 import { documentChangesOf, typedChangesOf } from "./watch.js";
-import { formatStep, snapshotOf, withOptions, writtenOf } from "./writes.js";
+import { formatStep, uploadOf, withOptions, writtenOf } from "./writes.js";
 
 /** @import { Edit } from "./edits.js" */
 /** @import { Http, Request } from "./http.js" */
@@ -37,7 +36,19 @@ const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
 /** @typedef {{ signal?: AbortSignal }} ReadOptions */
 
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
+ * An attached file, as a document shows it. A write of this object keeps or attaches the file.
+ *
+ * @typedef {{ $file: { name: string, type: string, size: number, hash: string } }} Attachment
+ */
+
+/**
+ * `name` defaults to that of a `File`. `type` is the media type, and defaults to that of a `Blob`, or else follows from the name.
+ *
+ * @typedef {{ name?: string, type?: string }} UploadOptions
+ */
+
+/**
+ * `files` has no effect.
  *
  * @typedef {{ files?: boolean }} FileOptions
  */
@@ -110,7 +121,7 @@ export class DocumentStore {
    */
   async read(path = "", { at, reach, files, signal, ...others } = {}) {
     warnOfQuery(others);
-    const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach, files }, signal });
+    const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
     return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
   }
 
@@ -229,7 +240,7 @@ export class DocumentStore {
    * The state at a path or a pattern, then each change. A change within a list contains the whole list.
    *
    * With `items`, the path must be a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
-   * whole item. Only such a watch takes `files`.
+   * whole item.
    *
    * @param {Path} [path]
    * @param {StreamOptions & FileOptions & { state?: boolean, typed?: boolean, items?: boolean }} [options] With `typed`, and for a
@@ -243,7 +254,7 @@ export class DocumentStore {
 
   /** @type {DocumentStore["watch"]} */
   async *#changes(path = "", { state = true, typed = false, items, files, ...options } = {}) {
-    const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items, files };
+    const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items };
     for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
       yield* (query.typed ? typedChangesOf : documentChangesOf)(name, this.#nodes.parse(data), pathOf(path), id);
     }
@@ -259,12 +270,12 @@ export class DocumentStore {
    *   several transactions. With `confirm`, a replica writes even the values that it already has.
    * @returns {Promise<Written>}
    */
-  async set(path, value, { parts, files, base, confirm, ...options } = {}) {
+  async set(path, value, { parts, base, confirm, ...options } = {}) {
     if (base !== undefined) {
       const body = `{"base":${formatDocument(base)},"value":${formatDocument(value)}}`;
-      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, files, confirm }, body }, options);
+      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, confirm }, body }, options);
     }
-    return this.#edit("set", path, { method: "PUT", query: { parts, files, confirm }, body: formatDocument(value) }, options);
+    return this.#edit("set", path, { method: "PUT", query: { parts, confirm }, body: formatDocument(value) }, options);
   }
 
   /** @type {(path: Path, options?: WriteOptions) => Promise<Written>} Removes a bag node with its content, or an attribute. */
@@ -273,17 +284,17 @@ export class DocumentStore {
   }
 
   /**
-   * Applies a JSON Merge Patch: `null` removes, and lists replace. If it removes attachments, `removed_files` has their paths.
+   * Applies a JSON Merge Patch: `null` removes, and lists replace.
    *
-   * @type {(path: Path, patch: unknown, options?: WriteOptions & FileOptions) => Promise<Written & { removed_files?: string[] }>}
+   * @type {(path: Path, patch: unknown, options?: WriteOptions & FileOptions) => Promise<Written>}
    */
-  async patch(path, patch, { files, ...options } = {}) {
-    return this.#edit("patch", path, { method: "PATCH", query: { files }, body: formatDocument(patch) }, options);
+  async patch(path, patch, options) {
+    return this.#edit("patch", path, { method: "PATCH", body: formatDocument(patch) }, options);
   }
 
   /**
-   * Adds an item to a list, or a member under a new key to an object. A missing path becomes a list with `list`, and otherwise an
-   * object; `keyed` says that an object is meant.
+   * Adds an item at the end of a list, or a member under a new key to an object. A missing path becomes a list, or with `keyed` an object.
+   * With `list`, an object is refused.
    *
    * @type {(path: Path, value: unknown, options?: WriteOptions & { list?: boolean, keyed?: boolean }) => Promise<Written & { label: string, path: string }>}
    */
@@ -301,7 +312,7 @@ export class DocumentStore {
   }
 
   /**
-   * Moves an item within its list, or to the list `to`. A numbered item gets a new label in another list.
+   * Moves an item within its list, or to the list `to`.
    *
    * @param {Path} item
    * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
@@ -332,26 +343,23 @@ export class DocumentStore {
    * @param {Omit<WriteOptions, "if"> & FileOptions & { attemptsMax?: number }} [options] The default is 500 attempts.
    * @returns {Promise<Written & { value: T }>}
    */
-  async update(path, change, { files, attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others } = {}) {
+  async update(path, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others } = {}) {
     const checked = checkedChange(change);
     if (Object(others).if?.holder) throw new TypeError("`update` takes no lock: use `get`, and `set` with `if`");
     if (namesAttributes(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     const url = this._url(path);
     const calledAtMs = Date.now();
     const callers = this.#callers();
-    const read = (/** @type {FileOptions} */ query) => this.#order.inSlot(signal, () => this.#read(path, { query, signal, calledAtMs, callers, isInTurn: true }));
+    const read = () => this.#order.inSlot(signal, () => this.#read(path, { signal, calledAtMs, callers, isInTurn: true }));
     return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
       const turn = new UpdateTurn(pathOf(path), leave);
       for (let attempt = 1; ; attempt++) {
-        const before = await read({ files });
+        const before = await read();
         // Without its revision, the write would have no condition.
         if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
         const document = decode(before?.json);
-        const rows = new RowFiles();
-        if (!files && mayHaveRowFiles(before?.json)) rows.mark(document, decode((await read({ files: true }))?.json));
         const value = await turn.run(() => checked(document));
-        const body = formatDocument(rows.hasAny ? rows.describe(value) : value);
-        const request = { method: "PUT", query: { update: true, files: files || rows.hasAny }, body };
+        const request = { method: "PUT", query: { update: true }, body: formatDocument(value) };
         const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
         try {
           return { ...writtenOf(await this.#order.inSlot(signal, () => this.#nodes.json(url, { callers, ...write }))), value };
@@ -368,8 +376,8 @@ export class DocumentStore {
    *
    * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & FileOptions & { if?: Lock }) => Promise<Written>}
    */
-  async transaction(steps, { files, ...options } = {}) {
-    const request = withOptions({ method: "POST", query: { files }, body: `[${steps.map(formatStep).join(",")}]` }, options);
+  async transaction(steps, options) {
+    const request = withOptions({ method: "POST", body: `[${steps.map(formatStep).join(",")}]` }, options);
     return writtenOf(await this.#send(this.#transactions, request, steps));
   }
 
@@ -378,14 +386,25 @@ export class DocumentStore {
    *
    * @param {Path} path
    * @param {BodyInit} content
-   * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
+   * @param {UploadOptions & Omit<WriteOptions, "ttlMs">} [options]
    * @returns {Promise<Written & { blob: string, size: number }>}
    */
-  async attach(path, content, { name, type, signal, ...others } = {}) {
-    if (Object(others).if?.holder || Object(others).ttlMs) throw new TypeError("`attach` takes no lock and no `ttlMs`");
-    const headers = type === undefined ? undefined : { "Content-Type": type };
-    const request = { method: "PUT", query: { attachment: true, name }, headers, body: snapshotOf(content), isUntimed: true };
-    return this._write(this._url(path), request, { signal });
+  async attach(path, content, { name, type, ...options } = {}) {
+    if (Object(options).ttlMs !== undefined) throw new TypeError("`attach` takes no `ttlMs`: call `expire` afterwards");
+    return this._write(this._url(path), uploadOf("PUT", "attachment", content, { name, type }), options);
+  }
+
+  /**
+   * Uploads a file without attaching it. A write of the result attaches it, also as a step of a transaction. That write fails with
+   * `no_blob` if the node has restarted or pruned its files meanwhile.
+   *
+   * @param {BodyInit} content
+   * @param {UploadOptions & ReadOptions} [options]
+   * @returns {Promise<Attachment>}
+   */
+  async upload(content, { name, type, signal } = {}) {
+    const request = withOptions(uploadOf("POST", "upload", content, { name, type }), { signal });
+    return (await this.#nodes.json(this.#transactions, request)).json;
   }
 
   /**
@@ -583,12 +602,12 @@ export class DocumentStore {
   #source(path, { onConnection, files, ...query }) {
     const pattern = pathOf(path);
     const isQuery = isPattern(path) || Object.keys(query).length > 0;
-    const options = isQuery ? optionsOf({ ...query, files }) : { whole: true, files };
+    const options = isQuery ? optionsOf(query) : { whole: true };
     return {
       isQuery,
       events: (signal) => this.#streams.events(withQuery(this._url(pattern), options), { signal, onConnection }),
       value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, { ...query, pattern }) : decode(this.#nodes.parse(data))),
-      read: (signal) => (isQuery ? this.query(pattern, { ...query, files, signal }) : this.get(pattern, { files, signal })),
+      read: (signal) => (isQuery ? this.query(pattern, { ...query, signal }) : this.get(pattern, { signal })),
     };
   }
 }

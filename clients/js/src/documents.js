@@ -4,8 +4,8 @@ import { Float, decodeValue, formatValue, parseTyped, typeOf } from "./values.js
 
 /** The steps of the longest path. The limit also ends the walk of an object that contains itself. */
 const DEPTH_STEPS_MAX = 64;
-/** The node takes an object with one such key for a value. So a key of the user gets one more `$`. */
-const TAG = /^\$+(dec|dt|b64|f)$/;
+/** The node takes an object with one such key for a value or a file. So a key of the user gets one more `$`. */
+const TAG = /^\$+(dec|dt|b64|f|file)$/;
 
 /**
  * A document as JSON. As in `JSON.stringify`, an undefined member is left out.
@@ -29,6 +29,7 @@ function format(value, depth) {
   if (Array.isArray(value)) return `[${Array.from(value, (item) => format(item, depth + 1)).join(",")}]`;
   if (typeOf(value) !== "bag") return formatValue(Object.is(value, -0) ? new Float(value) : value);
   const entries = value instanceof Map ? Array.from(value, ([key, member]) => [String(key), member]) : Object.entries(value);
+  if (entries.length === 1 && entries[0][0] === "$file" && typeof entries[0][1]?.hash === "string") return `{"$file":${format(entries[0][1], depth + 1)}}`;
   let members = "";
   for (const [key, member] of entries) {
     if (member !== undefined) members += `${members && ","}${JSON.stringify(key[0] === "$" && TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`;
@@ -47,7 +48,7 @@ export function decode(json) {
     return copy;
   }
   const members = Object.entries(json);
-  if (members.length === 1 && TAG.test(members[0][0])) {
+  if (members.length === 1 && members[0][0] !== "$file" && TAG.test(members[0][0])) {
     try {
       return decodeValue(json);
     } catch {

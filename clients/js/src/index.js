@@ -8,6 +8,7 @@ export { DhlrsError } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
 
+/** @typedef {import("./document-store.js").Attachment} Attachment */
 /** @typedef {import("./lock.js").Lock} Lock */
 /** @typedef {import("./warnings.js").Note} Note */
 /** @typedef {import("./paths.js").Path} Path */

@@ -13,7 +13,7 @@ import { warn, warnOfQueryNotes } from "./warnings.js";
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
- * @property {boolean} [files] Describes attachments, which otherwise read as `null`.
+ * @property {boolean} [files] Has no effect.
  */
 
 /**
@@ -35,7 +35,7 @@ export const ROWS = 1_000;
 export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, files, ...unknown }) {
   // A misspelt `where` would find every record.
   for (const name of Object.keys(unknown)) throw new TypeError(`${name} is not an option of a query`);
-  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined, files };
+  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
 }
 
 /**

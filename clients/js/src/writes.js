@@ -48,14 +48,20 @@ export function formatStep({ path, to, value, ...rest }) {
   return value === undefined ? json : `${json.slice(0, -1)},"value":${formatDocument(value)}}`;
 }
 
+/** @type {(method: "PUT" | "POST", flag: string, content: BodyInit, options: { name?: string, type?: string }) => Request} */
+export function uploadOf(method, flag, content, { name = content instanceof Blob ? Object(content).name : undefined, type }) {
+  const headers = type === undefined ? undefined : { "Content-Type": type };
+  return { method, query: { [flag]: true, name }, headers, body: snapshotOf(content), isUntimed: true };
+}
+
 /** @type {(content: BodyInit) => BodyInit} As with `fetch`, the caller may reuse its buffer while the write waits. */
-export function snapshotOf(content) {
+function snapshotOf(content) {
   if (ArrayBuffer.isView(content)) return new Uint8Array(content.buffer, content.byteOffset, content.byteLength).slice().buffer;
   return content instanceof ArrayBuffer ? content.slice(0) : content;
 }
 
-/** @type {(request: Request, options?: WriteOptions) => Request} */
-export function withOptions(request, { if: condition, ttlMs, reason, signal, ...unknown } = {}) {
+/** @type {(request: Request, options?: WriteOptions & { files?: boolean }) => Request} */
+export function withOptions(request, { if: condition, ttlMs, reason, signal, files, ...unknown } = {}) {
   // A misspelt condition would make the write unconditional.
   for (const name of Object.keys(unknown)) throw new TypeError(`${name} is not an option of a write: use if, ttlMs, reason, signal`);
   const headers = { ...request.headers };

@@ -2,7 +2,17 @@
 /* eslint @typescript-eslint/no-explicit-any: off, no-unused-private-class-members: off */
 /** @typedef {{ signal?: AbortSignal }} ReadOptions */
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
+ * An attached file, as a document shows it. A write of this object keeps or attaches the file.
+ *
+ * @typedef {{ $file: { name: string, type: string, size: number, hash: string } }} Attachment
+ */
+/**
+ * `name` defaults to that of a `File`. `type` is the media type, and defaults to that of a `Blob`, or else follows from the name.
+ *
+ * @typedef {{ name?: string, type?: string }} UploadOptions
+ */
+/**
+ * `files` has no effect.
  *
  * @typedef {{ files?: boolean }} FileOptions
  */
@@ -136,7 +146,7 @@ export class DocumentStore {
      * The state at a path or a pattern, then each change. A change within a list contains the whole list.
      *
      * With `items`, the path must be a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
-     * whole item. Only such a watch takes `files`.
+     * whole item.
      *
      * @param {Path} [path]
      * @param {StreamOptions & FileOptions & { state?: boolean, typed?: boolean, items?: boolean }} [options] With `typed`, and for a
@@ -158,15 +168,13 @@ export class DocumentStore {
      *   several transactions. With `confirm`, a replica writes even the values that it already has.
      * @returns {Promise<Written>}
      */
-    set(path: Path, value: unknown, { parts, files, base, confirm, ...options }?: WriteOptions & FileOptions & {
+    set(path: Path, value: unknown, { parts, base, confirm, ...options }?: WriteOptions & FileOptions & {
         parts?: boolean;
         base?: unknown;
         confirm?: boolean;
     }): Promise<Written>;
     remove(path: Path, options?: WriteOptions): Promise<Written>;
-    patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written & {
-        removed_files?: string[];
-    }>;
+    patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written>;
     append(path: Path, value: unknown, options?: WriteOptions & {
         list?: boolean;
         keyed?: boolean;
@@ -179,7 +187,7 @@ export class DocumentStore {
         path: string;
     }>;
     /**
-     * Moves an item within its list, or to the list `to`. A numbered item gets a new label in another list.
+     * Moves an item within its list, or to the list `to`.
      *
      * @param {Path} item
      * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
@@ -204,7 +212,7 @@ export class DocumentStore {
      * @param {Omit<WriteOptions, "if"> & FileOptions & { attemptsMax?: number }} [options] The default is 500 attempts.
      * @returns {Promise<Written & { value: T }>}
      */
-    update<T>(path: Path, change: (value: any) => T | Promise<T>, { files, attemptsMax, ttlMs, reason, signal, ...others }?: Omit<WriteOptions, "if"> & FileOptions & {
+    update<T>(path: Path, change: (value: any) => T | Promise<T>, { attemptsMax, ttlMs, reason, signal, ...others }?: Omit<WriteOptions, "if"> & FileOptions & {
         attemptsMax?: number;
     }): Promise<Written & {
         value: T;
@@ -217,17 +225,22 @@ export class DocumentStore {
      *
      * @param {Path} path
      * @param {BodyInit} content
-     * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
+     * @param {UploadOptions & Omit<WriteOptions, "ttlMs">} [options]
      * @returns {Promise<Written & { blob: string, size: number }>}
      */
-    attach(path: Path, content: BodyInit, { name, type, signal, ...others }?: {
-        name?: string;
-        type?: string;
-        signal?: AbortSignal;
-    }): Promise<Written & {
+    attach(path: Path, content: BodyInit, { name, type, ...options }?: UploadOptions & Omit<WriteOptions, "ttlMs">): Promise<Written & {
         blob: string;
         size: number;
     }>;
+    /**
+     * Uploads a file without attaching it. A write of the result attaches it, also as a step of a transaction. That write fails with
+     * `no_blob` if the node has restarted or pruned its files meanwhile.
+     *
+     * @param {BodyInit} content
+     * @param {UploadOptions & ReadOptions} [options]
+     * @returns {Promise<Attachment>}
+     */
+    upload(content: BodyInit, { name, type, signal }?: UploadOptions & ReadOptions): Promise<Attachment>;
     /**
      * Begins the download of an attachment. Read it with `arrayBuffer()`, `blob()`, `text()` or `body`.
      *
@@ -299,7 +312,25 @@ export type ReadOptions = {
     signal?: AbortSignal;
 };
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
+ * An attached file, as a document shows it. A write of this object keeps or attaches the file.
+ */
+export type Attachment = {
+    $file: {
+        name: string;
+        type: string;
+        size: number;
+        hash: string;
+    };
+};
+/**
+ * `name` defaults to that of a `File`. `type` is the media type, and defaults to that of a `Blob`, or else follows from the name.
+ */
+export type UploadOptions = {
+    name?: string;
+    type?: string;
+};
+/**
+ * `files` has no effect.
  */
 export type FileOptions = {
     files?: boolean;

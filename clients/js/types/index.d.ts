@@ -3,6 +3,7 @@
 export { DocumentStore } from "./document-store.js";
 export { Followed } from "./followed.js";
 export { DhlrsError } from "./errors.js";
+export type Attachment = import("./document-store.js").Attachment;
 export type Lock = import("./lock.js").Lock;
 export type Note = import("./warnings.js").Note;
 export type Path = import("./paths.js").Path;

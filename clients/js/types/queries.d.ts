@@ -10,7 +10,6 @@ export function optionsOf({ where, args, sort, desc, limit, fields, count, after
     fields: string | undefined;
     count: boolean | undefined;
     after: string | undefined;
-    files: boolean | undefined;
 };
 export function foundOf(json: any, revision: string, asked: Query & {
     pattern: string;
@@ -25,7 +24,7 @@ export function foundOf(json: any, revision: string, asked: Query & {
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
- * @property {boolean} [files] Describes attachments, which otherwise read as `null`.
+ * @property {boolean} [files] Has no effect.
  */
 /**
  * @template [T=any] The type of a record.
@@ -71,7 +70,7 @@ export type Query = {
      */
     after?: string | null | undefined;
     /**
-     * Describes attachments, which otherwise read as `null`.
+     * Has no effect.
      */
     files?: boolean | undefined;
 };

@@ -43,8 +43,8 @@ def execute(store, op, path=None, value=None, gives=None, **options):
             path, value.encode(), name=options["name"], media_type=options["type"]
         ),
         "fetch": lambda: store.fetch(path).decode(),
-        "describe": lambda: store.get(path, files=True),
-        "resave": lambda: store.set(path, store.get(path, files=True), files=True),
+        "describe": lambda: store.get(path),
+        "resave": lambda: store.set(path, store.get(path)),
         "expire": lambda: store.expire(path, value and value / 1_000),
         "hours_left": lambda: (left := store.time_to_live(path)) and math.ceil(left / 3_600),
         "lock": lambda: write_under_lock(store, path, value, **options),

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import io
 import unittest
 from decimal import Decimal
 
@@ -57,7 +58,7 @@ class Lists(unittest.TestCase):
 
     def test_a_file_is_described_and_stays_until_a_patch_removes_it(self):
         store = self.store
-        with contextlib.closing(store.follow("todo.0", files=True)) as cards:
+        with contextlib.closing(store.follow("todo.0")) as cards:
             next(cards)
             blob = store.attach("todo.0.photo", b"abc", name="a.png", media_type="image/png").blob
             card = next(cards)
@@ -65,12 +66,39 @@ class Lists(unittest.TestCase):
         self.assertEqual(card, {"id": "a", "photo": {"$file": file}})
         store.set("todo.0", card, files=True)
         store.transaction([Step.set("todo.0", card)], files=True)
-        self.assertEqual(store.patch("todo.0", card, files=True).removed_files, [])
+        store.patch("todo.0", card)
         self.assertEqual(store.update("todo.0", lambda old: old, files=True), card)
-        self.assertEqual(store.get("todo.0", files=True), card)
+        self.assertEqual(store.get("todo.0"), card)
         self.assertEqual(store.query("todo.*", files=True).rows[0].value, card)
         self.assertEqual(store.fetch("todo.0.photo"), b"abc")
 
-        patched = store.patch("todo.0", {"photo": None})
-        self.assertEqual(patched.removed_files, ["todo.0.photo"])
-        self.assertEqual({store.read("todo").revision}, {patched})
+        store.patch("todo.0", {"photo": None})
+        self.assertEqual(store.get("todo.0"), {"id": "a"})
+
+    def test_a_file_is_attached_only_if_its_precondition_holds(self):
+        store = self.store
+        scan = io.BytesIO(b"scan")
+        scan.name = "/scans/front.png"
+        store.attach("card.scan", scan, only_if="missing")
+        file = store.get("card.scan")["$file"]
+        self.assertEqual((file["name"], file["type"]), ("front.png", "image/png"))
+        with self.assertRaises(dhlrs.Error) as refused:
+            store.attach("card.scan", b"other", only_if="missing")
+        self.assertEqual(refused.exception.kind, "precondition_failed")
+
+        async def attach_to(record):
+            async with dhlrs.connect_async(self.url) as node:
+                store = node.store("main")
+                thumbnail = await store.upload(b"small")
+                check = {"op": "check", "path": record, "if": "present"}
+                await store.transaction([check, Step.set([record, "thumbnail"], thumbnail)])
+
+        asyncio.run(attach_to("card"))
+        self.assertEqual(store.fetch("card.thumbnail"), b"small")
+        self.assertRaises(dhlrs.Error, asyncio.run, attach_to("gone"))
+        self.assertIsNone(store.get("gone"))
+
+    def test_a_key_named_like_a_file_is_ordinary_data(self):
+        for document in ({"$file": "a.txt"}, {"$file": {"name": "a"}, "$$file": 1}):
+            self.store.set("own", document)
+            self.assertEqual(self.store.get("own"), document)

@@ -79,7 +79,7 @@ export class Records {
 
   async #read() {
     const cursors = this.#cursors;
-    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true, files: true };
+    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true };
     const [found, error] = await this.#search(this.#path, query).then((found) => [found], (error) => [undefined, error]);
     if (cursors !== this.#cursors || this.#scope.signal.aborted) return;
     if (isTransient(error)) this.invalidate();

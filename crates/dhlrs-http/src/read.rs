@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{
-    JsonDocumentWriter, TypedJsonWriter, append_document, attributes_to_json, value_to_json,
+    JsonDocumentWriter, TypedJsonWriter, append_document, attributes_to_json,
 };
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
@@ -44,11 +44,10 @@ const LIST_BYTES_MAX: usize = 64 << 10;
 pub(crate) const LOCAL_BYTES_MAX: usize = 32 << 10;
 
 /// The options of a read that is not a query. `lists` asks for the default.
-const OPTIONS: [&str; 11] = [
+const OPTIONS: [&str; 10] = [
     "typed",
     "lists",
     "at",
-    "files",
     "items",
     "children",
     "history",
@@ -85,8 +84,6 @@ pub(crate) struct Reader {
     pub(crate) view: View,
     pub(crate) at: Option<Stamp>,
     pub(crate) search: Option<SearchBuilder>,
-    /// Whether a document describes its attachments. Otherwise they are null.
-    pub(crate) shows_files: bool,
     /// Whether a list is read as the rows of its items.
     pub(crate) shows_items: bool,
 }
@@ -104,12 +101,9 @@ impl Reader {
         } else {
             Form::Document
         };
-        let shows_files = parameters.flag("files")?;
         let shows_items = parameters.flag("items")?;
-        if (shows_files || shows_items) && form != Form::Document {
-            return Err(Failure::usage(
-                "`files` and `items` cannot be combined with `typed`",
-            ));
+        if shows_items && form != Form::Document {
+            return Err(Failure::usage("`items` cannot be combined with `typed`"));
         }
         if shows_items {
             target
@@ -121,7 +115,6 @@ impl Reader {
             view,
             at: None,
             search,
-            shows_files,
             shows_items,
         })
     }
@@ -134,7 +127,7 @@ pub(crate) async fn get(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    let search = search::of(&target.handle(&api.node), target, parameters, &["files"])?;
+    let search = search::of(&target.handle(&api.node), target, parameters, &[])?;
     parameters.only(&[&OPTIONS[..], &search::OPTIONS].concat())?;
     let wrong = || {
         Failure::usage(
@@ -197,7 +190,7 @@ pub(crate) async fn document(
     let read = || async {
         let mut json = Spool::new(&api.room);
         if let Some(search) = &reader.search {
-            let search = search.clone().preferring_json(!reader.shows_files);
+            let search = search.clone().preferring_json();
             return search::document(search.ask().await?, reader, json);
         }
         let mut notes = Vec::new();
@@ -227,7 +220,6 @@ async fn tree(
         form,
         view,
         at,
-        shows_files,
         shows_items,
         ..
     }: &Reader,
@@ -237,7 +229,6 @@ async fn tree(
     if form == Form::Document
         && view == View::Resolve
         && at.is_none()
-        && !shows_files
         && !shows_items
         && let Some((revision, json)) = local_document(store, path)
     {
@@ -256,11 +247,7 @@ async fn tree(
     let revision = rows.revision();
     notes.extend_from_slice(rows.notes());
     if shows_items {
-        let writer = ItemWriter {
-            rows,
-            shows_files,
-            out,
-        };
+        let writer = ItemWriter { rows, out };
         return writer.list().await.map(|()| (revision, true));
     }
     let Some(top) = rows.next().await? else {
@@ -268,11 +255,8 @@ async fn tree(
     };
     match (path.query(), &top.value) {
         (Some(query), _) => return Ok((revision, attributes(&top, query, form, out)?)),
-        (None, Some(own)) if shows_files => {
-            out.write_all(value_json(own, &top.attributes, true).as_bytes())?
-        }
         (None, Some(own)) => value(own, &top.attributes, form, out)?,
-        (None, None) => branch(&mut rows, &top.attributes, form, shows_files, out).await?,
+        (None, None) => branch(&mut rows, &top.attributes, form, out).await?,
     }
     Ok((revision, true))
 }
@@ -319,7 +303,7 @@ fn value(
 ) -> std::io::Result<()> {
     match form {
         Form::Typed => TypedJsonWriter::value(out, value, attributes),
-        Form::Document => out.write_all(value_to_json(value).as_bytes()),
+        Form::Document => out.write_all(value_json(value, attributes).as_bytes()),
     }
 }
 
@@ -327,7 +311,6 @@ async fn branch(
     rows: &mut RowStream,
     attributes: &Attributes,
     form: Form,
-    shows_files: bool,
     out: &mut Spool,
 ) -> Result<(), Failure> {
     macro_rules! write_with {
@@ -344,7 +327,7 @@ async fn branch(
         Form::Document => {
             let writer = JsonDocumentWriter::new(out, SpooledTempFile::new(LIST_BYTES_MAX), None)
                 .of(attributes);
-            write_with!(writer.with_types().with_files(shows_files));
+            write_with!(writer.with_types());
         }
     }
     Ok(())

@@ -65,7 +65,7 @@ impl FoundConflict {
     #[must_use]
     pub fn record_json(&self) -> Option<String> {
         let record = self.record.as_ref()?;
-        Some(content_json(&record.content, &record.attributes, true))
+        Some(content_json(&record.content, &record.attributes))
     }
 
     /// Reads the rows of the view `conflicts`. `None`: they are malformed.

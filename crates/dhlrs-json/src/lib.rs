@@ -15,6 +15,7 @@
     reason = "an inner crate documents only what a name cannot say"
 )]
 
+mod attachment;
 mod change_log;
 mod conflicts;
 pub mod difference;
@@ -34,6 +35,7 @@ mod status;
 mod test_documents;
 mod transaction;
 
+pub use attachment::Attachment;
 pub use conflicts::FoundConflict;
 pub use dhlrs_document::check_edit;
 pub use error::error_json;

@@ -5,6 +5,8 @@ use dhlrs_bag::{Attributes, Value};
 use dhlrs_path::{Path, Query};
 use dhlrs_wire::{ReadRow, Revision};
 
+use crate::document::value_json;
+
 /// Returns a row as a JSON object. `field` is the key for its name: `label` or `path`. `changed` is the revision of the
 /// bag node's last change. `revision` and `incarnation` identify the revision of the read.
 #[must_use]
@@ -72,7 +74,10 @@ pub fn asked(attributes: &Attributes, query: &Query<'_>) -> (&'static str, Strin
 #[must_use]
 pub fn query_value(row: &ReadRow, query: Option<Query<'_>>) -> Option<String> {
     let Some(query) = query else {
-        return Some(shown(row));
+        return Some(match &row.value {
+            Some(value) => value_json(value, &row.attributes),
+            None => shown(row),
+        });
     };
     let mut names = query.names();
     match (&query, names.next(), names.next()) {

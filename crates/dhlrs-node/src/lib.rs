@@ -61,7 +61,7 @@ pub use dhlrs_store::{
 pub use admin::file_watch::{FileChange, FileWatch};
 #[doc(hidden)]
 pub use admin::lines_by_key::{lost_by_push, rights_differ};
-pub use api::attachments::attach::{AttachBuilder, Attached};
+pub use api::attachments::attach::{AttachBuilder, AttachTo, Attached, UploadOnly};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::missing::MissingAttachmentsBuilder;
 pub use api::attachments::presence::HasAttachmentBuilder;
@@ -114,6 +114,7 @@ pub use config::identity::Identity;
 #[doc(hidden)]
 pub use config::memory::{MemoryLimit, resident_bytes};
 pub use config::store_options::StoreOptions;
+pub use dhlrs_json::Attachment;
 #[doc(hidden)]
 pub use dhlrs_link::VERSION as PROTOCOL_VERSION;
 pub use dhlrs_rules::FunctionOptions;

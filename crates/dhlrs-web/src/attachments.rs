@@ -1,7 +1,8 @@
 //! Attachment calls, and uploads to the server.
 
-use dhlrs_bag::{Attributes, Edit, Name, Value};
+use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
+use dhlrs_json::Attachment;
 use dhlrs_path::Path;
 use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind, Reply, Request, WriteOutcome};
 use serde_json::json;
@@ -46,6 +47,18 @@ pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruc
     ))
 }
 
+/// Stores a file, and returns the description with which a later write attaches it.
+pub(crate) async fn upload_only(
+    store: &Handle,
+    call: &Call,
+    content: &[u8],
+) -> Result<Instruction> {
+    let (id, _) = keep(BlobDisk(store), content).await?;
+    store.with_kept(|kept| kept.attaching.remove(&id));
+    let attachment = Attachment::new(id, &call.name, &call.mime);
+    Ok(Instruction::answer(json!(attachment).to_string()))
+}
+
 /// Resolves a conflict in favour of one attachment. Its content may be at another node.
 pub(crate) async fn settle_file(writer: Writer<'_>) -> Result<Instruction> {
     let path = writer.call.bag_node()?;
@@ -58,31 +71,8 @@ async fn write_attributes(
     path: &Path<'static>,
     id: BlobId,
 ) -> Result<WriteOutcome> {
-    let call = writer.call;
-    let mime = if call.mime.is_empty() {
-        "application/octet-stream"
-    } else {
-        &call.mime
-    };
-    let attributes = [
-        (Name::new("blob")?, id.hash.to_string().into()),
-        (Name::new("size")?, Value::Int(id.size_bytes as i64)),
-        (Name::new("mime")?, mime.into()),
-        (Name::new("file")?, call.name.as_str().into()),
-    ];
-    // Unchanged attributes are written too, so that two concurrent attachments do not mix.
-    let edits = [
-        attributes.clone().map(|(name, _)| (name, Value::Null)),
-        attributes,
-    ]
-    .map(|list| {
-        Edit::SetAttributes {
-            path: path.clone(),
-            attributes: list.into_iter().collect(),
-        }
-        .into()
-    });
-    writer.edit(path, edits.into()).await
+    let edits = Attachment::new(id, &writer.call.name, &writer.call.mime).edits(path);
+    writer.edit(path, edits.map(Into::into).into()).await
 }
 
 fn named_id(call: &Call) -> Result<BlobId> {

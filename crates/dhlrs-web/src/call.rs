@@ -36,7 +36,6 @@ pub(crate) struct Call {
     pub(crate) list: bool,
     /// Whether an append is meant to create an object.
     pub(crate) keyed: bool,
-    pub(crate) files: bool,
     /// Whether all records are treated as unsent.
     whole: bool,
     /// The list that an item moves to.
@@ -124,6 +123,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "applyDrafts" => writer.decide(DraftsRequest::Apply { newer: false }).await,
         "dropDrafts" => writer.decide(DraftsRequest::Drop).await,
         "attach" => attachments::attach(writer, &content).await,
+        "upload" => attachments::upload_only(store, call, &content).await,
         "fetch" => attachments::fetch(store, call).await,
         "fetchFile" => attachments::fetch_file(store, call).await,
         "settleFile" => attachments::settle_file(writer).await,

@@ -57,7 +57,7 @@ impl Reader<'_> {
             .await?;
         let (top, content) = contents(page.rows)?.pop().ok_or_else(|| missing(&path))?;
         let json = match path.query() {
-            None => content_json(&content, &top.attributes, self.call.files),
+            None => content_json(&content, &top.attributes),
             Some(query) if query.names().count() == 1 => {
                 query_value(&top, Some(query)).ok_or_else(|| missing(&path))?
             }
@@ -86,7 +86,7 @@ impl Reader<'_> {
             });
             for (item, content) in contents(rows.collect())? {
                 let members = item_members(&list.child(&item.name)?, Some(&item.attributes));
-                let value = content_json(&content, &item.attributes, self.call.files);
+                let value = content_json(&content, &item.attributes);
                 lines.push(format!(r#"{{{members},"value":{value}}}"#));
             }
         }
@@ -105,7 +105,7 @@ impl Reader<'_> {
         let rows = contents(page.rows)?.into_iter().map(|(row, content)| {
             Ok(record_json(
                 &row.name.parse()?,
-                &content_json(&content, &row.attributes, self.call.files),
+                &content_json(&content, &row.attributes),
             ))
         });
         let rows = list(rows.collect::<Result<Vec<_>>>()?);

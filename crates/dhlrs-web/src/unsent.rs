@@ -76,7 +76,7 @@ fn row_json(path: &str, node: Option<BagNode<'_>>, is_draft: bool) -> String {
 fn document_json(node: BagNode<'_>) -> String {
     let value = node.value().cloned();
     let content = value.map_or_else(|| node.branch().into(), Content::Value);
-    content_json(&content, node.attributes(), true)
+    content_json(&content, node.attributes())
 }
 
 /// Returns the attachments at and below a bag node.

@@ -1,11 +1,12 @@
 //! The builders of calls, for signatures that name them.
 
 pub use dhlrs_node::{
-    AcceptSourceBuilder, AppendBuilder, ApplyDraftsBuilder, AttachBuilder, BacklogsBuilder,
-    ChangeLogBuilder, CheckpointBuilder, ConflictsBuilder, ControlBuilder, DecideBuilder,
-    DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, FollowBuilder,
-    GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder,
+    AcceptSourceBuilder, AppendBuilder, ApplyDraftsBuilder, AttachBuilder, AttachTo,
+    BacklogsBuilder, ChangeLogBuilder, CheckpointBuilder, ConflictsBuilder, ControlBuilder,
+    DecideBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder,
+    FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder,
     MissingAttachmentsBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder,
     ReadBuilder, RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
-    SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
+    SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, UploadOnly, WatchBuilder,
+    WriteBuilder,
 };

@@ -139,14 +139,14 @@ pub use dhlrs_bag::{
 pub use dhlrs_clock::Stamp;
 pub use dhlrs_json::{TestDocuments, TestRecords};
 pub use dhlrs_node::{
-    Appended, Attached, BlobHash, BlobId, BoundPolicy, ChangeLog, ChangeLogPages, DefinitionError,
-    DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow,
-    FollowedSearch, ForwardMode, FoundConflict, FromValue, FunctionCall, FunctionError,
-    FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection,
-    IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey,
-    Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreHandle, StoreLimits, StoreLock,
-    StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced, Watch, WatchEvent,
-    join,
+    Appended, Attached, Attachment, BlobHash, BlobId, BoundPolicy, ChangeLog, ChangeLogPages,
+    DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived, Error, ErrorKind,
+    Fetched, Follow, FollowedSearch, ForwardMode, FoundConflict, FromValue, FunctionCall,
+    FunctionError, FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath,
+    IntoSelection, IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind,
+    NodeHandle, PublicKey, Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreHandle,
+    StoreLimits, StoreLock, StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress,
+    Synced, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{

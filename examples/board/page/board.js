@@ -70,7 +70,7 @@ function showColumn(store, list, title) {
   let stop = () => {};
   const search = () => {
     stop();
-    const query = { where: "contains(lower(text), lower($words))", args: { words: $("#filter").value }, files: true };
+    const query = { where: "contains(lower(text), lower($words))", args: { words: $("#filter").value } };
     stop = show(store.view(`${list}.*`, query), draw);
   };
   $("#filter").addEventListener("input", search);

@@ -150,6 +150,7 @@ class AsyncDocumentStore:
     history = _reading(_reads.history)
     remove = _writing(_writes.remove)
     attach = _writing(_writes.attach)
+    upload = _writing(_writes.upload)
     fetch = _reading(_reads.fetch)
     fetch_into = _reading(_reads.fetch_into)
 
@@ -211,4 +212,4 @@ class AsyncDocumentStore:
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
     ) -> AsyncGenerator[Event, None]:
-        return _following.watch(self._streams, self._address, path, items, files)
+        return _following.watch(self._streams, self._address, path, items)

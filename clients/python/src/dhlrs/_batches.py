@@ -43,7 +43,7 @@ _RESEND_S_MAX = 5.0
 """A batch without an answer after this time has used up the attempt of its writes."""
 _QUICK_URL = re.compile(
     r"/v2/stores/([^/?]+)/((?=[^?])[^%?]*(?:%(?!2A|23|3F)[^%?]*)*"
-    r"(?:[?&](?:add|base|expire|files|keyed|list|lock|reason|ttl|update)=[^&]*)*)"
+    r"(?:[?&](?:add|base|expire|keyed|list|lock|reason|ttl|update)=[^&]*)*)"
 )
 """A node would not execute other calls: patterns, positions, attributes, options that may wait."""
 _CONDITIONS = {"If-Match": "if_match", "If-None-Match": "if_none_match"}

@@ -122,6 +122,7 @@ class DocumentStore:
     history = _method(_reads.history)
     remove = _method(_writes.remove)
     attach = _method(_writes.attach)
+    upload = _method(_writes.upload)
     fetch = _method(_reads.fetch)
     fetch_into = _method(_reads.fetch_into)
 
@@ -176,7 +177,6 @@ class DocumentStore:
 
         For a pattern, it takes the options of `query`, and yields its results. It may skip values,
         but never the newest. It reconnects after an outage, and raises if the node refuses it.
-        `files` is as in `get`.
         """
         streams = self._connection._streams
         return self._connection._iterate(_following.follow(streams, self._address, path, query))
@@ -187,9 +187,7 @@ class DocumentStore:
         """Yields the state, then each change. A change within a list contains the whole list.
 
         With `items`, the path must be a list. Its state is a list of `Item`, and each change has
-        one whole item, with its `label` and `rank`. Only such a watch takes `files`.
+        one whole item, with its `label` and `rank`.
         """
         streams = self._connection._streams
-        return self._connection._iterate(
-            _following.watch(streams, self._address, path, items, files)
-        )
+        return self._connection._iterate(_following.watch(streams, self._address, path, items))

@@ -7,8 +7,11 @@ from typing import Any
 
 from . import _values
 
-_TAG = re.compile(r"\$+(dec|dt|b64|f)")
-"""The node takes an object with one such key for a value. So a key of the user gets one more $."""
+_TAG = re.compile(r"\$+(dec|dt|b64|f|file)")
+"""The node takes an object with one such key for a value or a file.
+
+So a key of the user gets one more $.
+"""
 _AS_IS = {str, int, bool, type(None)}
 
 
@@ -16,11 +19,18 @@ def encode(document: Any) -> Any:
     if type(document) in _AS_IS:
         return document
     if isinstance(document, (dict, Mapping)):
+        if "$file" in document and _is_file(document):
+            return {"$file": encode(document["$file"])}
         return {_encode_key(key): encode(member) for key, member in document.items()}
     if isinstance(document, list | tuple):
         return [encode(item) for item in document]
     fields = _values.members_of(document)
     return _values.encode_scalar(document) if fields is None else encode(fields)
+
+
+def _is_file(document: Mapping[str, Any]) -> bool:
+    fields = document["$file"]
+    return len(document) == 1 and isinstance(fields, Mapping) and type(fields.get("hash")) is str
 
 
 def _encode_key(key: object) -> str:

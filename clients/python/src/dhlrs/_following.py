@@ -15,7 +15,7 @@ from ._streams import Streams
 async def follow(
     streams: PerLoop[Streams], store: Address, path: Path, query: dict[str, Any]
 ) -> AsyncGenerator[Any, None]:
-    options = "whole&files" if query.get("files") else "whole"
+    options = "whole"
     last = None
     should_warn = query.get("limit") is None and query.get("after") is None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
@@ -38,12 +38,11 @@ async def follow(
 
 
 async def watch(
-    streams: PerLoop[Streams], store: Address, path: Path, items: bool, files: bool
+    streams: PerLoop[Streams], store: Address, path: Path, items: bool
 ) -> AsyncGenerator[Event, None]:
     is_pattern = _paths.is_pattern(path)
     decode = _values.decode if is_pattern else _documents.decode
-    options = "&".join(name for name, is_set in (("items", items), ("files", files)) if is_set)
-    url = f"{store.url(path)}?{options}".removesuffix("?")
+    url = store.url(path) + ("?items" if items else "")
     async with contextlib.aclosing(streams.get().events(url)) as events:
         async for event in events:
             json, revision = event.json(), Revision.parse(event.id)

@@ -128,7 +128,8 @@ class Claim:
         self._renewed_s = time.monotonic()
         left_s = max(until_s - self._renewed_s, 0)
         wait = duration_of(min(left_s, _WAIT_S_MAX))
-        request = write("PUT", self._url, "acquire", self._body, None, None, self._ttl_s, wait=wait)
+        request = write("PUT", self._url, "acquire", self._body, None, None, self._ttl_s)
+        request.options["wait"] = wait
         if self._has_reached_store:
             request = replace(request, lane="waiter", is_retried=False)
         timeout_s = self._attempt_s + _HOLD_S

@@ -19,6 +19,7 @@ RETRY_S = 15.0
 """The default time for which a request is retried."""
 _RETRY_S_MAX = 45.0
 """A store keeps each key for a minute at least."""
+_SLOW_OPTIONS = ("where", "parts", "attachment", "upload")
 _ATTEMPT_S = 10.0
 """A node answers one transaction within 5 s. So after this time, the answer is lost."""
 _PROBE_S = 2.0
@@ -87,7 +88,7 @@ class Nodes:
     def _attempts(self, request: Request, key: dict[str, str], retry_s: float) -> Plan[Answer]:
         # A wait in the queue counts only during an outage, so that a backlog fails together.
         deadline = min(max(request.made_s, self._answered_s), time.time()) + retry_s
-        is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
+        is_quick = key and request.options.keys().isdisjoint(_SLOW_OPTIONS)
         is_in_doubt, pause_s = False, _PAUSE_S_MIN
         headers = {**request.headers, **key}
         candidate = self._leaders.candidate(request.url) if is_quick else None

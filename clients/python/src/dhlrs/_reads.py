@@ -39,11 +39,10 @@ def get(
     In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of
     another replica to wait for.
 
-    With `files`, an attachment is `{"$file": {"name", "type", "size", "hash"}}`, and not `None`. A
-    write with `files` accepts this object at the same path.
+    An attachment is `{"$file": {"name", "type", "size", "hash"}}`. `files` has no effect.
     """
     moment = encode(at)["$dt"] if isinstance(at, datetime) else at
-    answer = yield from found(store, path, {"at": moment, "reach": reach, "files": flag_of(files)})
+    answer = yield from found(store, path, {"at": moment, "reach": reach})
     return default if answer is None else decode(answer.json)
 
 
@@ -51,7 +50,7 @@ def read(
     store: Address, /, path: Path = "", *, reach: str | None = None, files: bool = False
 ) -> Plan[Document | None]:
     """Reads as `get` does, with the revision for a later `only_if`."""
-    answer = yield from found(store, path, {"reach": reach, "files": flag_of(files)})
+    answer = yield from found(store, path, {"reach": reach})
     if answer is None:
         return None
     return Document(decode(answer.json), Revision.parse(answer.etag), answer.notes)
@@ -99,7 +98,6 @@ def query(
         "fields": (fields if isinstance(fields, str) else ",".join(fields)) or None,
         "count": flag_of(count),
         "after": after,
-        "files": flag_of(files),
     }
     answer = yield Request("GET", store.url(pattern), options)
     result = found_of(pattern, answer.json, Revision.parse(answer.etag))

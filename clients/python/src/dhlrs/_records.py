@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Any, Literal, TypeAlias
 
 from ._local import Process, process
 from ._notes import Note, notes_of
@@ -36,24 +36,7 @@ class Revision(_Outcome):
         return f"{self.incarnation}/{self.number}"
 
 
-@dataclass(frozen=True, eq=False)
-class Patched(Revision):
-    """The revision of a patch. It equals the plain `Revision` of the same state."""
-
-    removed_files: list[str]
-    """The paths of the attachments that the patch has removed."""
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Revision) and str(self) == str(other)
-
-    def __hash__(self) -> int:
-        return super().__hash__()
-
-
-R = TypeVar("R", bound=Revision)
-
-
-def with_outcome(revision: R, answer: dict[str, Any]) -> R:
+def with_outcome(revision: Revision, answer: dict[str, Any]) -> Revision:
     vars(revision).update(
         changed=answer.get("changed"),
         replaced=tuple(bag["path"] for bag in answer["replaced"]) if "replaced" in answer else (),

@@ -16,9 +16,8 @@ from ._errors import Error
 from ._notes import notes_of, query_notes_of
 from ._paths import Address, Path, names_attributes, text_of
 from ._protocol import Answer, Pause, Plan, Request, body_of
-from ._reads import arguments_of, flag_of, found, get, revision_of
-from ._records import Appended, Attached, Condition, Lock, Patched, Removed, Revision, with_outcome
-from ._row_files import marked, may_have_row_files, with_and_without_files
+from ._reads import arguments_of, flag_of, found, revision_of
+from ._records import Appended, Attached, Condition, Lock, Removed, Revision, with_outcome
 from ._steps import Step
 
 UPDATE_S = 60.0
@@ -51,9 +50,7 @@ def replace(
     """
     flag = "parts" if parts else None
     body = encode(value if base is None else {"base": base, "value": value})
-    request = write(
-        "PUT", store.url(path), flag, body, only_if, reason, ttl_s, files=flag_of(files)
-    )
+    request = write("PUT", store.url(path), flag, body, only_if, reason, ttl_s)
     request.options["base"] = flag_of(base is not None)
     request.options["confirm"] = flag_of(confirm)
     answer = yield request
@@ -70,21 +67,10 @@ def patch(
     reason: str | None = None,
     ttl_s: float | None = None,
     files: bool = False,
-) -> Plan[Patched]:
+) -> Plan[Revision]:
     """Merges `changes` into an object, as one transaction. `None` removes, and lists replace."""
-    answer = yield write(
-        "PATCH",
-        store.url(path),
-        None,
-        encode(changes),
-        only_if,
-        reason,
-        ttl_s,
-        files=flag_of(files),
-    )
-    revision = revision_of(answer.json)
-    patched = Patched(revision.incarnation, revision.number, answer.json.get("removed_files", []))
-    return with_outcome(patched, answer.json)
+    answer = yield write("PATCH", store.url(path), None, encode(changes), only_if, reason, ttl_s)
+    return _written_of(answer.json)
 
 
 def remove(
@@ -118,10 +104,9 @@ def append(
     list: bool = False,
     keyed: bool = False,
 ) -> Plan[Appended]:
-    """Adds an item to a list, or a member under a new key to an object.
+    """Adds an item at the end of a list, or a member under a new key to an object.
 
-    A missing path becomes a list with `list`, and otherwise an object; `keyed` says that an object
-    is meant.
+    A missing path becomes a list, or with `keyed` an object. With `list`, an object is refused.
     """
     flag = "list" if list else "keyed" if keyed else None
     request = write("POST", store.url(path), flag, encode(value), only_if, reason, ttl_s)
@@ -163,10 +148,7 @@ def move(
     only_if: Condition | None = None,
     reason: str | None = None,
 ) -> Plan[Appended]:
-    """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`.
-
-    A numbered item gets a new label in another list.
-    """
+    """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`."""
     request = write("POST", store.url(path), "move", None, only_if, reason)
     request.options.update(at=at, before=before, after=after)
     request.options["to"] = None if to is None else text_of(to)
@@ -214,9 +196,7 @@ def transaction(
 ) -> Plan[Revision]:
     """Applies all steps or none. A step can also be a dict with `op`, `path`, `value` and `if`."""
     body = [step.json if isinstance(step, Step) else _step(dict(step)) for step in steps]
-    request = write(
-        "POST", store.transactions_url(), None, body, only_if, reason, files=flag_of(files)
-    )
+    request = write("POST", store.transactions_url(), None, body, only_if, reason)
     answer = yield dataclasses.replace(request, steps=body)
     return _written_of(answer.json)
 
@@ -251,19 +231,13 @@ def update(
     deadline, pause_s = time.monotonic() + timeout_s, 0.0
     while True:
         began = time.monotonic()
-        old = yield from found(store, path, {"files": flag_of(files)})
+        old = yield from found(store, path, {})
         only_if: Condition = "missing" if old is None else Revision.parse(old.etag)
         before = copy.deepcopy(default) if old is None else decode(old.json)
-        row_files: list[Any] = []
-        if old is not None and not files and may_have_row_files(before):
-            before = marked(before, (yield from get(store, path, files=True)), row_files)
-        body = value = function(before)
+        value = function(before)
         if value is None and isinstance(before, dict | list):
             raise TypeError("the function has returned None: return the changed value")
-        if row_files:
-            body, value = with_and_without_files(value, row_files)
-        flag = flag_of(files or bool(row_files))
-        request = write("PUT", store.url(path), "update", encode(body), only_if, reason, files=flag)
+        request = write("PUT", store.url(path), "update", encode(value), only_if, reason)
         try:
             _written_of((yield request).json)
             return value
@@ -293,15 +267,51 @@ def attach(
     *,
     name: str | None = None,
     media_type: str | None = None,
+    only_if: Condition | None = None,
+    reason: str | None = None,
 ) -> Plan[Attached]:
-    """Attaches bytes, or the rest of a binary file, to a bag node. A file is streamed."""
-    if isinstance(content, str | os.PathLike | io.TextIOBase):
-        raise TypeError('`attach` takes bytes or a binary file, such as `open(name, "rb")`')
-    headers = {} if media_type is None else {"Content-Type": media_type}
-    answer = yield Request(
-        "PUT", store.url(path), {"attachment": "", "name": name}, headers, content
-    )
+    """Attaches bytes, or the rest of a binary file, to a bag node. A file is streamed.
+
+    `name` defaults to that of the file, and `media_type` follows from the name.
+    """
+    request = _upload("PUT", store.url(path), "attachment", content, name, media_type)
+    request.options.update(_options(only_if, reason))
+    request.headers.update(_headers(only_if))
+    answer = yield request
     return Attached(answer.json["blob"], answer.json["size"], _written_of(answer.json))
+
+
+def upload(
+    store: Address,
+    /,
+    content: bytes | IO[bytes],
+    *,
+    name: str | None = None,
+    media_type: str | None = None,
+) -> Plan[dict[str, Any]]:
+    """Uploads as `attach` does, and returns the `$file` object that a later write attaches.
+
+    That write fails with `no_blob` if the node has restarted or pruned its files meanwhile.
+    """
+    answer = yield _upload("POST", store.transactions_url(), "upload", content, name, media_type)
+    return dict(answer.json)
+
+
+def _upload(
+    method: str,
+    url: str,
+    flag: str,
+    content: bytes | IO[bytes],
+    name: str | None,
+    media_type: str | None,
+) -> Request:
+    if isinstance(content, str | os.PathLike | io.TextIOBase):
+        raise TypeError('a file must be bytes or a binary file, such as `open(name, "rb")`')
+    # The name of a file that was opened by its descriptor is a number.
+    if name is None and isinstance(own := getattr(content, "name", None), str | bytes):
+        name = os.path.basename(os.fsencode(own)).decode(errors="replace")
+    headers = {} if media_type is None else {"Content-Type": media_type}
+    return Request(method, url, {flag: "", "name": name}, headers, content)
 
 
 def write(
@@ -312,9 +322,8 @@ def write(
     only_if: Condition | None,
     reason: str | None,
     ttl_s: float | None = None,
-    **more: str | int | None,
 ) -> Request:
-    options = _options(only_if, reason) | more
+    options = _options(only_if, reason)
     if flag is not None:
         options[flag] = ""
     if ttl_s is not None:

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::ClientArgs;
+use super::{ClientArgs, LockedArgs, UnchangedArgs};
 use crate::values::target::{PathTarget, StoreTarget};
 
 /// Arguments of `attach`.
@@ -17,6 +17,18 @@ pub struct AttachArgs {
     /// Sets the media type, e.g. image/jpeg; by default it is derived from the file extension
     #[arg(long, value_name = "TYPE")]
     pub mime: Option<String>,
+    /// Attaches only if the bag node is missing
+    #[arg(long, conflicts_with_all = ["if_present", "if_rev", "if_unchanged_since"])]
+    pub if_missing: bool,
+    /// Attaches only if the bag node exists
+    #[arg(long)]
+    pub if_present: bool,
+    /// The compare-and-swap preconditions.
+    #[command(flatten)]
+    pub unchanged: UnchangedArgs,
+    /// The `--if-locked` precondition.
+    #[command(flatten)]
+    pub locked: LockedArgs,
     /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,

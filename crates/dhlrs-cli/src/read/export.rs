@@ -79,7 +79,7 @@ pub(crate) async fn export(
     remark_table(&report.table, json);
     remark_all(&report.notes, json);
     remark_name(&args, json);
-    if args.typed && report.attachments > 0 {
+    if (args.typed || args.format == ExportFormat::Json) && report.attachments > 0 {
         remark(
             "attachments_left_out",
             &format!(

@@ -1,7 +1,8 @@
 //! Formats read results: a single bag node, a list of children, or a tree.
 
-use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
+use dhlrs_bag::formats::{attributes_to_json, file_to_json, text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, Value};
+use dhlrs_json::document::value_json;
 use dhlrs_json::{asked, chosen, shown};
 use dhlrs_path::{Address, Query};
 use dhlrs_wire::{ReadRow, Revision};
@@ -34,7 +35,9 @@ impl NodeView<'_> {
     #[must_use]
     pub fn text(&self) -> Option<String> {
         match self.address.path().query() {
-            None => self.value.map(scalar),
+            None => self
+                .value
+                .map(|value| file_to_json(value, self.attributes).unwrap_or_else(|| scalar(value))),
             Some(Query::All) => Some(attributes_to_json(self.attributes)),
             Some(query) => {
                 let mut names = query.names();
@@ -57,7 +60,7 @@ impl NodeView<'_> {
         let (kind, value) = match self.address.path().query() {
             Some(query) => asked(&attributes, &query),
             None => match self.value {
-                Some(value) => (value.type_name(), value_to_json(value)),
+                Some(value) => (value.type_name(), value_json(value, self.attributes)),
                 None => ("bag", bag.to_owned()),
             },
         };

@@ -40,13 +40,22 @@ pub(crate) async fn attach(
     let mut attach = store
         .attach(args.target.path.clone(), file)
         .patience(patience(client));
-    let name = args.file.file_name().and_then(|name| name.to_str());
-    if let Some(name) = name {
-        attach = attach.file_name(name);
-    }
-    let by_name = mime_guess::from_path(&args.file).first_raw();
-    if let Some(mime) = args.mime.as_deref().or(by_name) {
+    attach = attach.file_name(name_of(&args.file));
+    if let Some(mime) = &args.mime {
         attach = attach.mime(mime);
+    }
+    if args.if_missing {
+        attach = attach.if_missing();
+    }
+    if args.if_present {
+        attach = attach.if_present();
+    }
+    let revisions = [args.unchanged.if_rev, args.unchanged.if_unchanged_since];
+    if let Some(revision) = revisions.into_iter().flatten().min_by_key(|own| own.number) {
+        attach = attach.if_revision(revision);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        attach = attach.if_locked(holder);
     }
     let size_bytes = fs::metadata(&args.file).map_or(0, |found| found.len());
     let bar = progress_bar(Some(size_bytes));
@@ -73,6 +82,13 @@ pub(crate) async fn attach(
         false => hash.to_string(),
     })?;
     Ok(Exit::Done)
+}
+
+fn name_of(file: &Path) -> String {
+    file.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into()
 }
 
 fn unreadable(path: &Path, cause: io::Error) -> Failure {

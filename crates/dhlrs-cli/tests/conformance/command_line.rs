@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use serde_json::{Value as Json, json};
 
 use crate::server::{PROGRAM, Server, Servers};
-use crate::step::{FILE_FIELDS, Failure, Op, Outcome, Step, hours, last_label, text};
+use crate::step::{Failure, Op, Outcome, Step, hours, last_label, text};
 use crate::suite;
 
 // Each step starts a process, so a single test would come near its time limit on a busy machine.
@@ -166,11 +166,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
                 .unwrap()
                 .into())
         }
-        Op::Describe => {
-            let attributes = ask(&["attrs", at], "")?;
-            let fields = FILE_FIELDS.map(|(field, name)| (field, attributes[name].clone()));
-            Ok(json!({"$file": Json::from_iter(fields)}))
-        }
+        Op::Describe => ask(&["export", at], ""),
         Op::Resave => set(&ask(&["export", at], "")?.to_string()),
         Op::Expire => ask(&["expire", at, &step.ttl()], ""),
         Op::HoursLeft => Ok(hours(ask(&["expire", at], "")?["ttl_ms"].as_u64())),

@@ -107,8 +107,8 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::More => Ok(ask("GET", "args=%7B%7D", "")?["more"].take()),
         Op::Attach => ask("PUT", "attachment", &text(&step.value)),
         Op::Fetch => send("GET", "attachment", "").map(Json::from),
-        Op::Describe => ask("GET", "files", ""),
-        Op::Resave => ask("PUT", "files", &send("GET", "files", "")?),
+        Op::Describe => ask("GET", "", ""),
+        Op::Resave => ask("PUT", "", &send("GET", "", "")?),
         Op::Expire => ask("POST", &format!("expire={}", step.ttl()), ""),
         Op::HoursLeft => Ok(hours(ask("GET", "ttl", "")?["ttl_ms"].as_u64())),
         Op::Lock => {

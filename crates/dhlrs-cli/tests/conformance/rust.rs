@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use tokio::runtime::Runtime;
 
 use crate::server::Servers;
-use crate::step::{FILE_FIELDS, Failure, Op, Step, hours, last_label, text};
+use crate::step::{Failure, Op, Step, hours, last_label, text};
 use crate::suite;
 
 #[test]
@@ -183,11 +183,9 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             Ok(String::from_utf8(content).unwrap().into())
         }
         Op::Describe => {
-            let mut file = json!({});
-            for (field, attribute) in FILE_FIELDS {
-                file[field] = get(&format!("{path}?{attribute}")).await?;
-            }
-            Ok(json!({"$file": file}))
+            let mut json = Vec::new();
+            Export::new(store, path).write(&mut json).await.unwrap();
+            Ok(serde_json::from_slice(&json).unwrap())
         }
         Op::Resave => store.set_from(path, &get(path).await?).await.map(done),
         Op::Expire => store

@@ -154,14 +154,6 @@ pub(crate) fn last_label(path: &str) -> &str {
     path.rsplit('.').next().unwrap()
 }
 
-/// The fields of the description of a file, and the attributes that have them.
-pub(crate) const FILE_FIELDS: [(&str, &str); 4] = [
-    ("name", "file"),
-    ("type", "mime"),
-    ("size", "size"),
-    ("hash", "blob"),
-];
-
 fn patch_steps(path: &str, patch: &Json) -> Vec<Json> {
     match patch {
         Json::Null => vec![json!({"op": "remove", "path": path})],

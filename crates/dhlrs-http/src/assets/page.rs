@@ -67,7 +67,6 @@ const FILES: &[(&str, &str)] = files![
     "paths.js",
     "present-user.js",
     "queries.js",
-    "row-files.js",
     "rows.js",
     "sse.js",
     "streams.js",

@@ -16,7 +16,6 @@ use crate::response::spool::Spool;
 /// Prints the rows of one read.
 pub(crate) struct ItemWriter<'a> {
     pub(crate) rows: RowStream,
-    pub(crate) shows_files: bool,
     pub(crate) out: &'a mut Spool,
 }
 
@@ -68,14 +67,13 @@ impl ItemWriter<'_> {
         let mut next = self.rows.next().await?;
         if let Some(value) = &item.value {
             self.out
-                .write_all(value_json(value, attributes, self.shows_files).as_bytes())?;
+                .write_all(value_json(value, attributes).as_bytes())?;
             return Ok(next);
         }
         let spool = SpooledTempFile::new(LIST_BYTES_MAX);
         let mut writer = JsonDocumentWriter::new(&mut *self.out, spool, None)
             .of(attributes)
-            .with_types()
-            .with_files(self.shows_files);
+            .with_types();
         while let Some(mut row) = next.take_if(|row| row.depth > item.depth) {
             row.depth -= item.depth;
             writer.row(&row.into_branch_row()?)?;

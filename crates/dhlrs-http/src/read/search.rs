@@ -88,7 +88,7 @@ pub(crate) fn document(
     out.write_all(br#"{"rows":["#)?;
     out.write_all(&hits.json_rows)?;
     for (at, hit) in hits.records.iter().enumerate() {
-        let value = content_json(&hit.content, &hit.row.attributes, reader.shows_files);
+        let value = content_json(&hit.content, &hit.row.attributes);
         let comma = if at == 0 { "" } else { "," };
         write!(out, "{comma}{}", record_json(&hit.path, &value))?;
     }

@@ -21,6 +21,10 @@ impl Parameters {
             let pair = pair.replace('+', " ");
             let (name, value) = pair.split_once('=').unwrap_or((&pair, ""));
             let name = decoded(name)?.into_owned();
+            // Each request behaves as this option asks.
+            if name == "files" {
+                continue;
+            }
             if all.iter().any(|(known, _)| *known == name) {
                 return Err(Failure::usage(format!("the option `{name}` appears twice")));
             }

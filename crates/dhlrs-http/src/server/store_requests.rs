@@ -138,6 +138,9 @@ async fn write(
     };
     match request.method {
         Method::PUT if parameters.flag("attachment")? => {
+            return attachments::attach(api, &writer, body).await;
+        }
+        Method::POST if resource == Resource::Transaction && parameters.flag("upload")? => {
             return attachments::upload(api, &writer, body).await;
         }
         Method::DELETE => {}

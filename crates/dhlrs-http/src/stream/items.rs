@@ -25,7 +25,6 @@ const CHANGED_ITEMS_MAX: usize = 1_024;
 pub(crate) async fn entries(
     api: &Api,
     target: &Target,
-    shows_files: bool,
     changes: &WatchedChanges,
 ) -> Result<Result<Option<Data>, Incomplete>, Failure> {
     let Ok(items) = changed_items(target.bag_node()?, changes) else {
@@ -50,7 +49,6 @@ pub(crate) async fn entries(
             };
             let writer = ItemWriter {
                 rows,
-                shows_files,
                 out: &mut out,
             };
             writer.item(path).await?;

@@ -1,7 +1,8 @@
 //! Tracks the list-like bags of a watched document. A bag is list-like if its labels are not its JSON keys. This
 //! applies to lists, and to objects with a key that is not a valid label.
 //!
-//! The path of a change in such a bag means nothing to a reader of JSON. So the stream sends the whole bag again.
+//! The path of a change in such a bag means nothing to a reader of JSON. So the stream sends the whole bag again. It also
+//! reads a changed attachment again, because a change lacks the unchanged parts of the description.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +12,14 @@ use dhlrs_node::{Error, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::{WatchedChange, WatchedChanges};
 
+use crate::access::BLOB;
+
 #[derive(Debug)]
 pub(crate) struct Lists {
     top: Path<'static>,
     /// The revision at which the tree was read.
     revision: u64,
-    /// The paths of the bags that are or may become list-like. A false positive only costs bytes.
+    /// The paths of the bags that are or may become list-like, and of attachments. A false positive only costs bytes.
     paths: BTreeSet<String>,
     /// The outermost list-like bags that have changed since they were sent.
     pub(crate) changed: BTreeSet<String>,
@@ -36,13 +39,13 @@ impl Lists {
                     .filter(|_| is_telling(&row.name))
                     .map(Path::to_string),
             );
-            if row.value.is_none() {
+            if row.value.is_none() || row.attributes.get(BLOB).is_some() {
                 let path = bags
                     .last()
                     .map_or_else(|| Ok(top.clone()), |bag| bag.child(&row.name))?;
-                paths.extend(
-                    (Shape::of(&row.attributes) == Some(Shape::List)).then(|| path.to_string()),
-                );
+                if row.value.is_some() || Shape::of(&row.attributes) == Some(Shape::List) {
+                    paths.insert(path.to_string());
+                }
                 bags.push(path);
             }
         }
@@ -72,6 +75,7 @@ impl Lists {
         for change in &changes.changes {
             if change.attributes.iter().any(|mark| {
                 mark.name.as_str() == marks::SHAPE && (is_list(&mark.old) || is_list(&mark.new))
+                    || mark.name.as_str() == BLOB && !change.new.is_branch()
             }) {
                 self.paths.insert(change.path.to_string());
             }

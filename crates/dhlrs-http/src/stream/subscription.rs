@@ -75,7 +75,7 @@ impl Subscription {
             target.handle(&api.node),
             Self::ends_if_away(api, &target, parameters)?,
         );
-        let search = search::of(&store, &target, parameters, &["whole", "live", "files"])?;
+        let search = search::of(&store, &target, parameters, &["whole", "live"])?;
         let reader = Reader::new(&target, parameters, View::Cached, search)?;
         let (manner, pattern) = Manner::of(&target, &reader, parameters)?;
         let is_whole = matches!(manner, Manner::States { .. });
@@ -216,7 +216,7 @@ impl Subscription {
             return Ok(Err(Incomplete));
         };
         if self.reader.shows_items {
-            let entries = items::entries(&self.api, &self.target, self.reader.shows_files, changes);
+            let entries = items::entries(&self.api, &self.target, changes);
             return Box::pin(entries).await;
         }
         let text = |entries: Vec<String>| {
@@ -338,7 +338,7 @@ impl Manner {
     ) -> Result<(Self, Pattern), Failure> {
         if reader.search.is_some() || parameters.flag("whole")? {
             if reader.search.is_none() {
-                parameters.only(&["whole", "typed", "live", "files"])?;
+                parameters.only(&["whole", "typed", "live"])?;
             }
             let pattern = Pattern::subtree_of(&Follower::watched_for(&target.prefix()))?;
             return Ok((
@@ -348,12 +348,7 @@ impl Manner {
                 pattern,
             ));
         }
-        parameters.only(&["typed", "state", "live", "items", "files"])?;
-        if reader.shows_files && !reader.shows_items {
-            return Err(Failure::usage(
-                "a stream supports `files` only with `whole`, `items` or a query",
-            ));
-        }
+        parameters.only(&["typed", "state", "live", "items"])?;
         let (pattern, is_branch, has_query) = match &target.selection {
             Selection::Path(path) => (Pattern::subtree_of(path)?, true, path.query().is_some()),
             Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),

@@ -7,24 +7,27 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use dhlrs_bag::Value;
+use dhlrs_bag::{Precondition, Value};
 use dhlrs_blob::BLOB_BYTES_MAX;
-use dhlrs_node::{Error, Fetched, StoreHandle};
+use dhlrs_json::document::PlanError;
+use dhlrs_node::{AttachBuilder, Error, Fetched, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_wire::{RefusalKind, View, WriteOutcome};
+use dhlrs_wire::access::Right;
+use dhlrs_wire::{Extra, RefusalKind, View, WriteOutcome};
 use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, DuplexStream};
 
-use crate::access::BLOB;
+use crate::access::{BLOB, check_place, keys};
 use crate::read::missing;
 use crate::request::body::{check_size, deadline, next_piece};
 use crate::request::parameters::Parameters;
 use crate::request::ranges::range_of;
 use crate::request::target::{Target, encoded};
 use crate::response::failure::Failure;
+use crate::response::spool::Taken;
 use crate::response::tags::Tag;
-use crate::response::{answer, with_header, written};
+use crate::response::{answer, json_answer, with_header, written};
 use crate::state::Api;
 use crate::state::users::Share;
 use crate::write::Writer;
@@ -34,48 +37,51 @@ const PIECE_BYTES_MAX: usize = 64 << 10;
 const HEADER_TEXT_MAX: usize = 255;
 const ANY_BYTES: &str = "application/octet-stream";
 
-pub(crate) async fn upload(
+/// `PUT ?attachment`: uploads a file, and attaches it to a bag node.
+pub(crate) async fn attach(
     api: &Api,
     writer: &Writer<'_>,
     body: Body,
 ) -> Result<Response, Failure> {
-    writer.parameters.only(&["attachment", "name", "reason"])?;
-    writer.refuse_conditions("attach the file to a new bag node instead")?;
+    let Writer {
+        parameters,
+        request,
+        ..
+    } = writer;
+    parameters.only(&["attachment", "name", "reason", "lock"])?;
     let path = writer.target.bag_node()?;
-    check_size(body.size_hint().lower(), BLOB_BYTES_MAX)?;
-    // The protocol sends the hash before the content, so the content is read twice.
-    let mut file = tokio::fs::File::from_std(tempfile::tempfile()?);
-    let (mut pieces, mut taken, mut bytes) = (body.into_data_stream(), api.room.take(), 0);
-    let mut share = Share::of(writer.request).map(|share| share.uploads.take());
-    while let Some(piece) = next_piece(&mut pieces, deadline()).await? {
-        bytes += piece.len() as u64;
-        check_size(bytes, BLOB_BYTES_MAX)?;
-        taken.grow(piece.len())?;
-        if let Some(share) = &mut share {
-            share.grow(piece.len())?;
-        }
-        file.write_all(&piece).await?;
+    let (precondition, since) = writer.conditions()?;
+    let holder = parameters.parsed("lock")?;
+    if let Some(holder) = &holder {
+        check_place(writer.principal, Right::Write, writer.target, holder)?;
     }
-    file.flush().await?;
-    file.rewind().await?;
-    let mut attach = writer.store.attach(path, file);
-    let media_type = writer.request.headers.get(header::CONTENT_TYPE);
-    // curl sends this type by default.
-    let is_meant = |text: &&str| *text != "application/x-www-form-urlencoded";
-    if let Some(media_type) = media_type
-        .and_then(|value| value.to_str().ok())
-        .filter(is_meant)
-    {
-        attach = attach.mime(media_type);
+    let received = Received::of(api, request, body).await?;
+    let once = keys::once(request, &received.hash.to_hex())?;
+    let extras = [
+        holder.map(Extra::Locked),
+        once.and_then(|_| keys::series(request)).map(Extra::Series),
+        once.map(Extra::Once),
+    ];
+    let mut attach = named(writer.store.attach(path, received.file), writer)
+        .with_extras(extras.into_iter().flatten());
+    attach = match precondition {
+        Some(Precondition::Missing) => attach.if_missing(),
+        Some(_) => attach.if_present(),
+        None => attach,
+    };
+    if let Some(since) = since {
+        attach = attach.if_revision(since);
     }
-    if let Some(name) = writer.parameters.text("name") {
-        attach = attach.file_name(name);
-    }
-    if let Some(reason) = writer.parameters.text("reason") {
+    if let Some(reason) = parameters.text("reason") {
         attach = attach.reason(reason);
     }
     let _turn = api.uploads.acquire().await;
-    let attached = attach.await?;
+    let attached = attach.await.map_err(|error| {
+        // The store's edit numbers mean nothing to the caller.
+        let mut failure = Failure::from(error);
+        failure.take_edit();
+        failure
+    })?;
     let more = format!(
         r#","blob":"{}","size":{}"#,
         attached.blob.hash, attached.blob.size_bytes
@@ -85,6 +91,65 @@ pub(crate) async fn upload(
         &WriteOutcome::at(attached.revision),
         &more,
     ))
+}
+
+/// `POST ?upload`: uploads a file, and returns the description with which a later write attaches it.
+pub(crate) async fn upload(
+    api: &Api,
+    writer: &Writer<'_>,
+    body: Body,
+) -> Result<Response, Failure> {
+    writer.parameters.only(&["upload", "name"])?;
+    writer.refuse_conditions("put the condition on the write that attaches the file")?;
+    let received = Received::of(api, writer.request, body).await?;
+    let _turn = api.uploads.acquire().await;
+    let attachment = named(writer.store.upload(received.file), writer).await?;
+    Ok(json_answer(
+        StatusCode::OK,
+        serde_json::json!(attachment).to_string(),
+    ))
+}
+
+fn named<'a, To>(upload: AttachBuilder<'a, To>, writer: &Writer<'_>) -> AttachBuilder<'a, To> {
+    let media_type = writer.request.headers.get(header::CONTENT_TYPE);
+    let media_type = media_type.and_then(|value| value.to_str().ok());
+    upload
+        .file_name(writer.parameters.text("name").unwrap_or_default())
+        .mime(media_type.unwrap_or_default())
+}
+
+/// A request body in a temporary file. The protocol sends the hash before the content, so the content is read twice.
+struct Received {
+    file: tokio::fs::File,
+    hash: blake3::Hash,
+    /// The space of the file, in the router's total and in the user's share.
+    _space: (Taken, Option<Taken>),
+}
+
+impl Received {
+    async fn of(api: &Api, request: &Parts, body: Body) -> Result<Self, Failure> {
+        check_size(body.size_hint().lower(), BLOB_BYTES_MAX)?;
+        let mut file = tokio::fs::File::from_std(tempfile::tempfile()?);
+        let mut hasher = blake3::Hasher::new();
+        let mut taken = api.room.take();
+        let mut share = Share::of(request).map(|share| share.uploads.take());
+        let mut pieces = body.into_data_stream();
+        while let Some(piece) = next_piece(&mut pieces, deadline()).await? {
+            check_size(hasher.update(&piece).count(), BLOB_BYTES_MAX)?;
+            taken.grow(piece.len())?;
+            if let Some(share) = &mut share {
+                share.grow(piece.len())?;
+            }
+            file.write_all(&piece).await?;
+        }
+        file.flush().await?;
+        file.rewind().await?;
+        Ok(Self {
+            file,
+            hash: hasher.finalize(),
+            _space: (taken, share),
+        })
+    }
 }
 
 pub(crate) async fn download(

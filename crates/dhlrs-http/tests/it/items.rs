@@ -114,7 +114,7 @@ async fn a_change_of_rank_alone_reaches_each_reader() {
 }
 
 #[tokio::test]
-async fn reads_and_streams_describe_a_file_on_request() {
+async fn reads_and_streams_describe_a_file() {
     let folder = tempfile::tempdir().unwrap();
     let world = durable(folder.path()).await;
     world
@@ -122,10 +122,10 @@ async fn reads_and_streams_describe_a_file_on_request() {
         .await;
     let mut streams = Vec::new();
     for (read, option, place) in [
-        ("?files", "&whole", "/0/photo"),
+        ("?", "whole", "/0/photo"),
         ("/0/photo?files", "&whole", ""),
-        ("/*?limit=1&files", "", "/rows/0/value/photo"),
-        ("?items&files", "", "/0/value/photo"),
+        ("/*?limit=1", "", "/rows/0/value/photo"),
+        ("?items", "", "/0/value/photo"),
     ] {
         let mut stream = world.follow(&format!("{LIST}{read}{option}"), &[]).await;
         assert_eq!(stream.event().await.data.pointer(place), Some(&Json::Null));
@@ -144,14 +144,33 @@ async fn reads_and_streams_describe_a_file_on_request() {
             Some(&file)
         );
     }
-    assert_eq!(world.json(LIST).await, json!([{ "photo": null }]));
+}
+
+#[tokio::test]
+async fn a_stream_of_changes_describes_a_new_file_and_a_renamed_one() {
+    let world = World::new().await;
+    let url = "/v2/stores/main/site";
+    world.ok(&format!("PUT {url}"), r#"{"n":1}"#).await;
+    let mut stream = world.follow(url, &[]).await;
+    stream.event().await;
+    let attach = format!("PUT {url}/photo?attachment&name=a.png");
+    let rename = format!("PUT {url}/photo%3Ffile");
+    for (request, name) in [(attach, "a.png"), (rename, "b.png")] {
+        world.ok(&request, r#""b.png""#).await;
+        let changes = stream.event().await.data;
+        assert_eq!(changes[0]["path"], "site.photo");
+        let file = &changes[0]["value"]["$file"];
+        assert_eq!(
+            (&file["name"], &file["type"]),
+            (&json!(name), &json!("image/png"))
+        );
+    }
 }
 
 #[tokio::test]
 async fn a_stream_refuses_options_that_it_cannot_serve() {
     let world = World::new().await;
     for url in [
-        "/v2/stores/main/list?files",
         "/v2/stores/main/list?items&typed",
         "/v2/stores/main/list/*?items",
     ] {

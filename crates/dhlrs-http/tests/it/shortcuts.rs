@@ -25,7 +25,7 @@ fn document(random: &mut Random, depth: usize) -> Json {
     }
 }
 
-/// With the option `files`, a read goes through the store.
+/// A stream reads through the store, and so does a search in Rust.
 #[tokio::test]
 async fn a_read_of_the_published_tree_equals_that_of_the_store() {
     let world = World::new().await;
@@ -42,19 +42,22 @@ async fn a_read_of_the_published_tree_equals_that_of_the_store() {
             _ = world.store(store).await.set(path, content).await;
         }
         world.ask(&format!("POST {url}.%230?move&at=1"), "").await;
-        for url in [
-            format!("{url}?"),
-            format!("{url}.0?"),
-            format!("{url}.a?"),
-            format!("/v2/stores/{store}/all.*?limit=5&"),
-        ] {
+        for url in [format!("{url}?"), format!("{url}.0?"), format!("{url}.a?")] {
             let short = world.ask(&format!("GET {url}"), "").await;
-            let general = world.ask(&format!("GET {url}files"), "").await;
-            assert_eq!(short.body, general.body, "{url}");
-            for name in ["etag", "dhlrs-notes"] {
-                assert_eq!(short.header(name), general.header(name), "{url}");
+            if short.status == 200 {
+                let mut general = world.follow(&format!("{url}whole"), &[]).await;
+                assert_eq!(short.json(), general.event().await.data, "{url}");
             }
         }
+        let short = world
+            .ok(&format!("GET /v2/stores/{store}/all.*?limit=5"), "")
+            .await;
+        let general = world.store(store).await.search("all.*").limit(5).await;
+        let rows = Vec::from_iter(general.unwrap().records.iter().map(|hit| hit.row_json()));
+        assert!(
+            short.starts_with(&format!(r#"{{"rows":[{}]"#, rows.join(","))),
+            "{short}"
+        );
     }
 }
 

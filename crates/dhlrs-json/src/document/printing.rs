@@ -8,18 +8,16 @@ use dhlrs_bag::{Attributes, Content, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::ReadRow;
 
-/// Returns the content of a bag node with these attributes, as one line of JSON. If `files` is true, the JSON describes
-/// attachments.
+/// Returns the content of a bag node with these attributes, as one line of JSON.
 #[must_use]
-pub fn content_json(content: &Content, attributes: &Attributes, files: bool) -> String {
+pub fn content_json(content: &Content, attributes: &Attributes) -> String {
     let branch = match content {
-        Content::Value(value) => return value_json(value, attributes, files),
+        Content::Value(value) => return value_json(value, attributes),
         Content::Branch(branch) => branch,
     };
     let write = || -> io::Result<Vec<u8>> {
         let mut writer = JsonDocumentWriter::new(Vec::new(), Cursor::new(Vec::new()), None)
             .with_types()
-            .with_files(files)
             .of(attributes);
         branch.rows().iter().try_for_each(|row| writer.row(row))?;
         Ok(writer.finish(attributes)?.0)
@@ -30,9 +28,8 @@ pub fn content_json(content: &Content, attributes: &Attributes, files: bool) -> 
 
 /// Like [`content_json`], for a bag node that is not a bag.
 #[must_use]
-pub fn value_json(value: &Value, attributes: &Attributes, files: bool) -> String {
-    let file = files.then(|| file_to_json(value, attributes)).flatten();
-    file.unwrap_or_else(|| value_to_json(value))
+pub fn value_json(value: &Value, attributes: &Attributes) -> String {
+    file_to_json(value, attributes).unwrap_or_else(|| value_to_json(value))
 }
 
 /// Returns the members `"path","label","rank"` of an item's row. If `attributes` is `None`, the item was removed, and

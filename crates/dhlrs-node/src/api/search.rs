@@ -131,8 +131,8 @@ impl SearchBuilder {
 
     /// Lets a local store return [`Hits::json_rows`] instead of records.
     #[doc(hidden)]
-    pub fn preferring_json(self, prefers_json: bool) -> Self {
-        self.with(|search| search.prefers_json = prefers_json)
+    pub fn preferring_json(self) -> Self {
+        self.with(|search| search.prefers_json = true)
     }
 
     /// Returns at most this many records: up to 10,000. If the default of 1,000 truncates a result, a warning is logged.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::formats::{file_to_json, text_to_json, value_to_json};
 use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Value, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
@@ -90,7 +90,7 @@ impl Recorded {
             let is = self.body(after, &path);
             // Most values are scalars, which can be compared without encoding them.
             let differs = match (scalar(before), scalar(after)) {
-                (Some(was), Some(is)) => was != is,
+                (Some(was), Some(is)) if !is.is_null() => was != is,
                 _ => self.body(before, &path) != is,
             };
             (differs || is.is_some() && stamped.contains(&path))
@@ -133,7 +133,7 @@ impl Recorded {
         }
         let node = tree.stored_node(path)?;
         match (node.stored_value(), self.depth) {
-            (Some(value), _) => Some(value_to_json(value)),
+            (Some(value), _) => Some(value_json(value, &node)),
             (None, Some(_)) => {
                 let mut text = String::new();
                 push_json(&node, &mut text);
@@ -205,10 +205,15 @@ impl Paths {
     }
 }
 
+/// Returns the value of a node as JSON, or the description of its attachment.
+fn value_json(value: &Value, node: &BagNode<'_>) -> String {
+    file_to_json(value, node.attributes()).unwrap_or_else(|| value_to_json(value))
+}
+
 /// A path has at most 64 steps, which bounds the recursion.
 fn push_json(node: &BagNode<'_>, text: &mut String) {
     if let Some(value) = node.stored_value() {
-        return text.push_str(&value_to_json(value));
+        return text.push_str(&value_json(value, node));
     }
     let is_list = marks::items(*node).is_some();
     text.push(if is_list { '[' } else { '{' });

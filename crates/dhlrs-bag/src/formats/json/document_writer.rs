@@ -33,6 +33,8 @@ const BAG_END: u8 = 4;
 /// attribute marks a bag as a list, the bag's rows are buffered in memory, because the items must be sorted into list
 /// order.
 ///
+/// An attachment is written as `{"$file":{"name","type","size","hash"}}`.
+///
 /// The writer must see a bag's last child to know whether the bag is a list. Until then, the output is buffered: up to
 /// 64 KiB in memory, and the rest in `spool`. The writer reads back only its own data from the spool.
 #[derive(Debug)]
@@ -52,7 +54,6 @@ pub struct JsonDocumentWriter<W, S> {
     lists: Vec<bool>,
     losses: Losses,
     is_typed: bool,
-    shows_files: bool,
     // The buffered rows of the innermost open bag, if an attribute marks that bag as a list.
     held: Option<Vec<Row>>,
 }
@@ -100,7 +101,6 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             lists: Vec::new(),
             losses: Losses::default(),
             is_typed: false,
-            shows_files: false,
             held: None,
         };
         writer.open(None);
@@ -118,13 +118,6 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     #[must_use]
     pub const fn with_types(mut self) -> Self {
         self.is_typed = true;
-        self
-    }
-
-    /// With `true`, writes an attachment as `{"$file":{"name","type","size","hash"}}`, and not as null.
-    #[must_use]
-    pub const fn with_files(mut self, shows_files: bool) -> Self {
-        self.shows_files = shows_files;
         self
     }
 
@@ -151,17 +144,13 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             let labels = above.iter().filter_map(|bag| bag.label.as_ref());
             Path::from_labels(labels.chain([row.label])).unwrap_or_default()
         };
-        let attributes = lost_attributes(row.attributes);
+        let file = row.value.and_then(|own| file_to_json(own, row.attributes));
+        let attributes = lost_attributes(row.attributes, file.is_some());
         self.losses.add(LossKind::Attribute, attributes, path);
         let resolvers = u64::from(row.resolver.is_some());
         self.losses.add(LossKind::Resolver, resolvers, path);
         match row.value {
-            Some(value)
-                if self.shows_files
-                    && let Some(file) = file_to_json(value, row.attributes) =>
-            {
-                self.text.extend(file.as_bytes());
-            }
+            Some(_) if let Some(file) = file => self.text.extend(file.as_bytes()),
             Some(value) if self.is_typed => {
                 write_value(&mut self.text, value)?;
                 self.note_field(row.label, value);
@@ -196,7 +185,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         self.out.flush()?;
         self.losses.add(
             LossKind::Attribute,
-            lost_attributes(attributes),
+            lost_attributes(attributes, false),
             Path::default,
         );
         Ok((self.out, self.losses))
@@ -484,10 +473,12 @@ pub fn file_to_json(value: &Value, attributes: &Attributes) -> Option<String> {
     Some(format!(r#"{{"{}":{{{}}}}}"#, marks::FILE, fields.join(",")))
 }
 
-fn lost_attributes(attributes: &Attributes) -> u64 {
+/// Counts the attributes that neither the structure of a document nor the description of a file represents.
+pub(super) fn lost_attributes(attributes: &Attributes, is_file: bool) -> u64 {
+    let is_described = |name| is_file && ["blob", "size", "mime", "file"].contains(&name);
     attributes
         .iter()
-        .filter(|(name, _)| !marks::ALL.contains(&name.as_str()))
+        .filter(|(name, _)| !marks::ALL.contains(&name.as_str()) && !is_described(name.as_str()))
         .count() as u64
 }
 

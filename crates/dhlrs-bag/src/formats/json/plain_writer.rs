@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use dhlrs_path::Path;
 
+use super::document_writer::{file_to_json, lost_attributes};
 use super::value::{write_text, write_value};
 use crate::{
     Attributes, Row, Value,
@@ -45,8 +46,13 @@ impl<W: Write> PlainJsonWriter<W> {
     pub fn value(mut out: W, value: &Value, attributes: &Attributes) -> io::Result<Losses> {
         let mut losses = Losses::default();
         let top = Path::default;
-        losses.add(LossKind::Attribute, attributes.len() as u64, top);
-        losses.add(LossKind::Type, write_plain(&mut out, value)?, top);
+        if let Some(file) = file_to_json(value, attributes) {
+            losses.add(LossKind::Attribute, lost_attributes(attributes, true), top);
+            out.write_all(file.as_bytes())?;
+        } else {
+            losses.add(LossKind::Attribute, attributes.len() as u64, top);
+            losses.add(LossKind::Type, write_plain(&mut out, value)?, top);
+        }
         out.write_all(b"\n")?;
         Ok(losses)
     }

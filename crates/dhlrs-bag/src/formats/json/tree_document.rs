@@ -2,8 +2,8 @@
 
 use std::io::Cursor;
 
-use super::JsonDocumentWriter;
 use super::value::{write_text, write_value};
+use super::{JsonDocumentWriter, file_to_json};
 use crate::branch::RowRef;
 use crate::marks::{self, Shape};
 use crate::{BagNode, Value};
@@ -35,7 +35,10 @@ fn append(node: BagNode<'_>, out: &mut Vec<u8>, end_max: usize) -> Option<()> {
         return None;
     }
     if let Some(value) = node.value() {
-        write_value(out, value).ok()?;
+        match file_to_json(value, node.attributes()) {
+            Some(file) => out.extend(file.as_bytes()),
+            None => write_value(out, value).ok()?,
+        }
     } else if may_be_list(node) {
         append_rows(node, out, end_max)?;
     } else {

@@ -4,23 +4,19 @@ use std::collections::VecDeque;
 use std::io::SeekFrom;
 use std::time::Duration;
 
-use dhlrs_bag::{Attributes, Edit, Name, Value};
+use dhlrs_bag::{GuardedEdit, Precondition};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
+use dhlrs_json::{Attachment, check_edit};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{BlobReply, BlobRequest, Extra, Refusal, RefusalKind, Revision, RevisionFrom};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
 
-use crate::api::attachments::fetch::{
-    BLOB, FILE, MIME, PIECES_UNDER_WAY, Patience, Progress, SIZE,
-};
+use crate::api::attachments::fetch::{PIECES_UNDER_WAY, Patience, Progress};
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
 use crate::error::{Error, ErrorKind};
 use crate::mailbox::shared::Call;
-
-/// The default media type.
-const MIME_UNKNOWN: &str = "application/octet-stream";
 
 impl StoreHandle {
     /// Attaches content to a bag node, and creates the bag node if it is missing. The store's process checks and keeps the
@@ -57,32 +53,73 @@ impl StoreHandle {
         path: impl IntoPath,
         content: impl AsyncRead + AsyncSeek + Unpin + Send + 'a,
     ) -> AttachBuilder<'a> {
-        AttachBuilder {
-            handle: self.clone(),
+        let to = AttachTo {
             path: path.into_path(),
-            content: Box::new(content),
-            mime: MIME_UNKNOWN.to_owned(),
-            file: String::new(),
+            precondition: None,
+            unchanged_since: None,
             reason: None,
-            patience: Patience::default(),
-            progress: Progress::default(),
-        }
+            extras: Vec::new(),
+        };
+        AttachBuilder::new(self, Box::new(content), to)
+    }
+
+    /// Uploads content without attaching it, so that a transaction can attach it. The result is a document for
+    /// `set_from`. Write it soon: a restart or a prune makes the store forget the upload, and the write then fails as
+    /// `NoBlob`.
+    ///
+    /// ```
+    /// use std::io::Cursor;
+    ///
+    /// # use dhlrs_node as dhlrs;
+    /// use dhlrs::{Node, StoreOptions};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = Node::builder("base/main".parse()?).store(StoreOptions::owned("main")).start().await?;
+    /// # let store = node.store("main").await?;
+    /// let created = store.set("w1.depth", 31).await?;
+    /// let thumbnail = store.upload(Cursor::new(b"small")).file_name("w1.jpg").await?;
+    /// let write = store.transaction(Vec::new()).guard("w1", created.revision);
+    /// write.set_from("w1.thumbnail", &thumbnail).await?;
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn upload<'a>(
+        &self,
+        content: impl AsyncRead + AsyncSeek + Unpin + Send + 'a,
+    ) -> AttachBuilder<'a, UploadOnly> {
+        AttachBuilder::new(self, Box::new(content), UploadOnly)
     }
 }
 
 /// A pending upload of an attachment. After a lost link, it resumes automatically from the first missing piece. A new
 /// attempt with the same content also resumes from that piece.
 #[must_use = "nothing is sent until this is awaited"]
-pub struct AttachBuilder<'a> {
+pub struct AttachBuilder<'a, To = AttachTo> {
     handle: StoreHandle,
-    path: Result<Path<'static>, ParsePathError>,
+    to: To,
     content: Box<dyn Content + 'a>,
     mime: String,
     file: String,
-    reason: Option<String>,
     patience: Patience,
     progress: Progress,
 }
+
+/// Marks the [`AttachBuilder`] of [`StoreHandle::attach`], which writes to a bag node after the upload.
+#[derive(Debug)]
+pub struct AttachTo {
+    path: Result<Path<'static>, ParsePathError>,
+    precondition: Option<Precondition>,
+    unchanged_since: Option<RevisionFrom>,
+    reason: Option<String>,
+    extras: Vec<Extra>,
+}
+
+/// Marks the [`AttachBuilder`] of [`StoreHandle::upload`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct UploadOnly;
 
 /// A source that can be read twice.
 trait Content: AsyncRead + AsyncSeek + Unpin + Send {}
@@ -99,7 +136,87 @@ pub struct Attached {
 }
 
 impl AttachBuilder<'_> {
-    /// Sets the media type, such as `image/jpeg`: the attribute `mime`. The default is `application/octet-stream`.
+    /// Attaches only if the bag node is missing.
+    pub const fn if_missing(mut self) -> Self {
+        self.to.precondition = Some(Precondition::Missing);
+        self
+    }
+
+    /// Attaches only if the bag node exists.
+    pub const fn if_present(mut self) -> Self {
+        self.to.precondition = Some(Precondition::Present);
+        self
+    }
+
+    /// Compare-and-swap: attaches only if the bag node exists, and nothing at or below it has changed since this revision.
+    pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
+        self.to.unchanged_since = Some(revision.into());
+        self
+    }
+
+    /// Attaches only while a lock of this store is held. `holder` is its [`StoreLock::holder`](crate::StoreLock::holder).
+    pub fn if_locked(self, holder: &Path<'static>) -> Self {
+        self.with_extras([Extra::Locked(holder.clone())])
+    }
+
+    /// Sets the reason of the write that refers to the uploaded content.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.to.reason = Some(reason.into());
+        self
+    }
+
+    /// Adds options to the write that refers to the uploaded content.
+    #[doc(hidden)]
+    pub fn with_extras(mut self, extras: impl IntoIterator<Item = Extra>) -> Self {
+        self.to.extras.extend(extras);
+        self
+    }
+
+    async fn attach(mut self) -> Result<Attached, Error> {
+        let path = self.to.path.clone()?;
+        let outline = self.outline().await?;
+        self.upload(&outline).await?;
+        let check = self.to.precondition.map(|own| check_edit(&path, own));
+        let edits = self.describe(&outline).edits(&path).map(GuardedEdit::from);
+        let mut write = self
+            .handle
+            .transaction(check.into_iter().chain(edits).collect());
+        if let Some(revision) = self.to.unchanged_since {
+            write = write.guard(path, revision);
+        }
+        if let Some(reason) = self.to.reason.take() {
+            write = write.reason(reason);
+        }
+        for extra in self.to.extras.drain(..) {
+            write = write.with_extra(Some(extra));
+        }
+        let written = write.timeout(self.patience.limit()).await?;
+        self.patience.begin();
+        if self.was_pruned(&outline).await {
+            self.upload(&outline).await?;
+        }
+        Ok(Attached {
+            blob: outline.id(),
+            revision: written.revision,
+        })
+    }
+}
+
+impl<'a, To> AttachBuilder<'a, To> {
+    fn new(handle: &StoreHandle, content: Box<dyn Content + 'a>, to: To) -> Self {
+        Self {
+            handle: handle.clone(),
+            to,
+            content,
+            mime: String::new(),
+            file: String::new(),
+            patience: Patience::default(),
+            progress: Progress::default(),
+        }
+    }
+
+    /// Sets the media type, such as `image/jpeg`: the attribute `mime`. By default it follows from the extension of the
+    /// [file name](Self::file_name), or is `application/octet-stream`.
     pub fn mime(mut self, mime: impl Into<String>) -> Self {
         self.mime = mime.into();
         self
@@ -108,12 +225,6 @@ impl AttachBuilder<'_> {
     /// Sets the name of the file: the attribute `file`. The default is empty.
     pub fn file_name(mut self, name: impl Into<String>) -> Self {
         self.file = name.into();
-        self
-    }
-
-    /// Sets the reason of the write that refers to the uploaded content.
-    pub fn reason(mut self, reason: impl Into<String>) -> Self {
-        self.reason = Some(reason.into());
         self
     }
 
@@ -137,49 +248,16 @@ impl AttachBuilder<'_> {
         self
     }
 
-    /// Uploads the content without writing any attribute.
-    #[doc(hidden)]
-    pub async fn upload(&mut self) -> Result<Outline, Error> {
-        let outline = self.outline().await?;
+    async fn upload(&mut self, outline: &Outline) -> Result<(), Error> {
         self.patience.begin();
-        while let Err(error) = self.send(&outline).await {
+        while let Err(error) = self.send(outline).await {
             self.patience.pause(error).await?;
         }
-        Ok(outline)
+        Ok(())
     }
 
-    async fn attach(mut self) -> Result<Attached, Error> {
-        let path = self.path.clone()?;
-        let outline = self.upload().await?;
-        let attributes = [
-            (name(BLOB)?, outline.hash().to_string().into()),
-            (name(SIZE)?, Value::Int(outline.size_bytes() as i64)),
-            (name(MIME)?, self.mime.as_str().into()),
-            (name(FILE)?, self.file.as_str().into()),
-        ];
-        // Rewrite all four attributes. Unchanged ones would otherwise be skipped, and the winner of
-        // two concurrent attachments could end up with the other's size.
-        let gone = attributes.clone().map(|(name, _)| (name, Value::Null));
-        let edits = [gone, attributes].map(|attributes| {
-            let attributes = Attributes::from_iter(attributes);
-            let path = path.clone();
-            Edit::SetAttributes { path, attributes }.into()
-        });
-        let mut write = self.handle.transaction(edits.into());
-        if let Some(reason) = self.reason.take() {
-            write = write.reason(reason);
-        }
-        let written = write.timeout(self.patience.limit()).await?;
-        self.patience.begin();
-        if self.was_pruned(&outline).await {
-            while let Err(error) = self.send(&outline).await {
-                self.patience.pause(error).await?;
-            }
-        }
-        Ok(Attached {
-            blob: outline.id(),
-            revision: written.revision,
-        })
+    fn describe(&self, outline: &Outline) -> Attachment {
+        Attachment::new(outline.id(), &self.file, &self.mime)
     }
 
     async fn outline(&mut self) -> Result<Outline, Error> {
@@ -271,17 +349,26 @@ impl<'a> IntoFuture for AttachBuilder<'a> {
     }
 }
 
-impl std::fmt::Debug for AttachBuilder<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AttachBuilder")
-            .field("handle", &self.handle)
-            .field("path", &self.path)
-            .finish_non_exhaustive()
+impl<'a> IntoFuture for AttachBuilder<'a, UploadOnly> {
+    type Output = Result<Attachment, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(mut self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let outline = self.outline().await?;
+            self.upload(&outline).await?;
+            Ok(self.describe(&outline))
+        })
     }
 }
 
-fn name(text: &str) -> Result<Name, Error> {
-    Name::new(text).map_err(|error| Error::caused_by(ErrorKind::BadPath, error))
+impl<To: std::fmt::Debug> std::fmt::Debug for AttachBuilder<'_, To> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AttachBuilder")
+            .field("handle", &self.handle)
+            .field("to", &self.to)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Reads until the piece is full or the content ends.

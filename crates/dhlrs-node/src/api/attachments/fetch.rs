@@ -21,9 +21,9 @@ use crate::mailbox::shared::Call;
 
 /// The attributes that describe a blob.
 pub(crate) const BLOB: &str = "blob";
-pub(crate) const SIZE: &str = "size";
-pub(crate) const MIME: &str = "mime";
-pub(crate) const FILE: &str = "file";
+const SIZE: &str = "size";
+const MIME: &str = "mime";
+const FILE: &str = "file";
 /// The maximum number of pieces in flight: 1 MiB in total.
 pub(crate) const PIECES_UNDER_WAY: usize = 4;
 /// How long a transfer may stall.

@@ -113,7 +113,7 @@ impl Hit {
     /// Formats the record as one line of JSON.
     #[must_use]
     pub fn to_json(&self) -> String {
-        content_json(&self.content, &self.row.attributes, false)
+        content_json(&self.content, &self.row.attributes)
     }
 
     /// The label of the record.
