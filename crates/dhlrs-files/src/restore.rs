@@ -378,11 +378,10 @@ impl Restoring<'_> {
             .map_err(|cause| FileError::unreadable(file, cause))?;
         Ok(self
             .store
-            .attach(self.path, content)
+            .upload(content)
             .patience(self.timeout)
-            .upload()
             .await?
-            .id()
+            .blob
             == blob)
     }
 
