@@ -539,7 +539,7 @@ export class DocumentStore {
    * @param {string} url The result of `_url`.
    * @param {Request} request
    * @param {WriteOptions} [options]
-   * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
+   * @param {Pick<Target, "op" | "to">} [target] For an add, a move or a removal.
    */
   async _write(url, request, options, target) {
     const segment = url.slice(this.#tree.length + 1);
@@ -585,7 +585,7 @@ export class DocumentStore {
    * @type {(op: Edit["op"], path: Path, request: Request & { body?: string }, options?: WriteOptions) => Promise<Written>}
    */
   #edit(op, path, request, options) {
-    const written = this._write(this._url(path), request, options);
+    const written = this._write(this._url(path), request, options, { op });
     if (typeof options?.if !== "string") {
       /** @type {unknown} */
       let value;
