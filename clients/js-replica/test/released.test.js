@@ -24,6 +24,9 @@ for (const commit of COMMITS) {
     await page.evaluate(loadDatabase, String(gunzipSync(readFileSync(file("database.json.gz")))));
 
     await phone.open(page);
+    // The releases showed a file as null.
+    content.photo = await call(page, "get", "photo");
+    assert.equal(content.photo.$file.size, photo.length);
     assert.deepEqual(await call(page, "get"), content);
     assert.equal(await call(page, "stateHash"), stateHash);
     assert.deepEqual(await call(page, "unsent"), unsent);

@@ -9,7 +9,7 @@ use dhlrs_path::Path;
 use crate::digest::{Digest, digest};
 use crate::error::{PlanError, PlanErrorKind};
 use crate::item_matcher::id;
-use crate::label_of;
+use crate::{files, label_of};
 
 /// Returns the stored document with the form's changes.
 pub(crate) fn merged(
@@ -42,12 +42,19 @@ fn merge(
             .filter(|own| **own != Document::Scalar(Value::Null))
             .map(digest)
     };
+    // A file is one field.
+    let is_file = [base, saved, stored]
+        .into_iter()
+        .flatten()
+        .any(files::is_description);
     let merged = match (base, saved, stored) {
         _ if base == saved || base.map(digest) == saved.map(digest) => return Ok(stored.cloned()),
-        (Some(Object(base)), Some(Object(saved)), Some(Object(stored))) => {
+        (Some(Object(base)), Some(Object(saved)), Some(Object(stored))) if !is_file => {
             members(path, base, saved, stored)?
         }
-        (None, Some(Object(saved)), Some(Object(stored))) => members(path, &[], saved, stored)?,
+        (None, Some(Object(saved)), Some(Object(stored))) if !is_file => {
+            members(path, &[], saved, stored)?
+        }
         (Some(List(base)), Some(List(saved)), Some(List(stored)))
             if let [Some(base), Some(saved), Some(stored)] =
                 [base, saved, stored].map(|list| Items::of(list)) =>

@@ -1,14 +1,16 @@
 //! Plans the steps that write a whole document: `set`, `update`, and a save with a base.
 
+use std::cell::LazyCell;
+
 use dhlrs_bag::document::{Document, Placement};
 use dhlrs_bag::{Bag, BagNode, Edit, marks};
 use dhlrs_path::Path;
 
-use crate::base;
 use crate::difference::{Difference, Mover};
 use crate::error::{PlanError, invalid};
 use crate::planted::{Planted, PlantedContent};
 use crate::planter::Style;
+use crate::{Context, base, files};
 
 /// Collects the edits of one step.
 pub(crate) struct Writer<'a> {
@@ -88,7 +90,20 @@ impl<'a> Writer<'a> {
             }
             self.edits.push(put);
         }
+        self.rewrite_files(path, document, &planted)?;
         self.reposition(old, placement.position.as_ref());
+        Ok(())
+    }
+
+    fn rewrite_files(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+        planted: &Planted<'_>,
+    ) -> Result<(), PlanError> {
+        if self.style.context.is_replica && document.has(files::is_description) {
+            files::rewrite_replaced(path, planted, &mut self.edits)?;
+        }
         Ok(())
     }
 
@@ -119,8 +134,19 @@ impl<'a> Writer<'a> {
         else {
             return self.set(path, document, &Placement::default());
         };
+        self.update_in(self.style.context, path, old, document)
+    }
+
+    fn update_in(
+        &mut self,
+        context: &Context<'_>,
+        path: &Path<'static>,
+        old: BagNode<'_>,
+        document: &Document,
+    ) -> Result<(), PlanError> {
         let path = &by_labels(path, Some(old));
         let style = Style {
+            context,
             is_update: true,
             ..self.style
         };
@@ -129,7 +155,7 @@ impl<'a> Writer<'a> {
         if style.context.confirms && style.context.is_replica {
             self.edits.push(planted.put(path.clone(), None, None)?);
         }
-        Ok(())
+        self.rewrite_files(path, document, &planted)
     }
 
     pub(crate) fn save(
@@ -146,7 +172,17 @@ impl<'a> Writer<'a> {
         let old = self.tree.stored_node(path);
         let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
         self.style.check_size(old)?;
-        self.update(path, &base::merged(path, base, value, &Document::of(old))?)
+        let merged = base::merged(path, base, value, &Document::of(old))?;
+        // The merge can form a `$file` from stored data. Only those that the caller has sent are checked for its rights.
+        let sent = LazyCell::new(|| files::changed_hashes(Some(base), value));
+        let of_store = self.style.context;
+        let context = Context {
+            has_file: &|blob| {
+                sent.contains(blob.hash.to_string().as_str()) && (of_store.has_file)(blob)
+            },
+            ..*of_store
+        };
+        self.update_in(&context, path, old, &merged)
     }
 
     fn difference(

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use dhlrs_bag::NodeId;
+use dhlrs_blob::BlobId;
 use dhlrs_path::Path;
 
 use crate::LabelSeed;
@@ -24,6 +25,8 @@ pub struct Context<'a> {
     pub has_ttl: Option<&'a dyn Fn(NodeId) -> bool>,
     /// Whether a draft of the replica writes the bag node at a path, which the tree lacks so far.
     pub is_drafted: &'a dyn Fn(&Path<'_>) -> bool,
+    /// Whether a `$file` can attach a file that the replaced content lacks.
+    pub has_file: &'a dyn Fn(BlobId) -> bool,
 }
 
 impl Default for Context<'_> {
@@ -37,6 +40,7 @@ impl Default for Context<'_> {
             seed: LabelSeed::default(),
             has_ttl: None,
             is_drafted: &|_| false,
+            has_file: &|_| false,
         }
     }
 }

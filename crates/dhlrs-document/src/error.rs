@@ -18,6 +18,8 @@ pub struct PlanError {
 pub enum PlanErrorKind {
     Invalid,
     Missing,
+    /// The store does not have the file that a `$file` describes.
+    NoBlob,
     BadPosition,
     TooLarge,
     PreconditionFailed,

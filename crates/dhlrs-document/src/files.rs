@@ -1,10 +1,17 @@
 //! Attachments in documents. An attachment reads as `{"$file":{"name","type","size","hash"}}`, and in Rust as `None`.
 
-use dhlrs_bag::document::Document;
-use dhlrs_bag::{Attributes, BagNode, marks};
+use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::document::{Action, Document, NewItem};
+use dhlrs_bag::{Attributes, BagNode, Edit, Name, Text, Value, marks};
+use dhlrs_blob::BlobId;
+use dhlrs_path::Path;
+
+use crate::base::by_key;
 use crate::digest::digest;
-use crate::error::{PlanError, invalid};
+use crate::error::PlanError;
+use crate::item_matcher::id;
+use crate::planted::{Planted, PlantedContent};
 
 /// The attributes that describe an attachment.
 const FILE_ATTRIBUTES: [&str; 4] = ["blob", "size", "mime", "file"];
@@ -40,10 +47,138 @@ pub(crate) fn other_attributes(node: BagNode<'_>) -> Attributes {
         .collect()
 }
 
-pub(crate) fn not_attached(label: &str) -> PlanError {
-    invalid(format!(
-        "`{label}` refers to a file that is not attached at that path: read the document again, or attach the file"
-    ))
+/// Returns the file that the attributes of a bag node refer to.
+#[must_use]
+pub fn blob_of(attributes: &Attributes) -> Option<BlobId> {
+    Some(BlobId {
+        hash: attributes.get("blob")?.as_text()?.parse().ok()?,
+        size_bytes: attributes.get("size")?.as_int()?.try_into().ok()?,
+    })
+}
+
+/// Returns the file and the attributes that a description stands for. `None`: it is malformed.
+pub(crate) fn parse(description: &Document) -> Option<(BlobId, Attributes)> {
+    let mut attributes = Attributes::new();
+    for (field, value) in fields(description)? {
+        let name = match field.as_str() {
+            "name" => "file",
+            "type" => "mime",
+            "size" => "size",
+            "hash" => "blob",
+            _ => return None,
+        };
+        let value = value.clone().into_value()?;
+        if !value.is_null() {
+            attributes.insert(Name::new(name).ok()?, value);
+        }
+    }
+    Some((blob_of(&attributes)?, attributes))
+}
+
+fn fields(description: &Document) -> Option<&[(Text, Document)]> {
+    match description {
+        Document::Object(members)
+            if let [(key, Document::Object(fields))] = &members[..]
+                && key.as_str() == marks::FILE =>
+        {
+            Some(fields)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the hashes of all files that a step can attach, other than those of the content that it replaces.
+#[must_use]
+pub fn attached_hashes(action: &Action) -> BTreeSet<&str> {
+    match action {
+        Action::Set(document, _)
+        | Action::Update(document)
+        | Action::Patch(document)
+        | Action::Insert {
+            item: NewItem::Document(document),
+            ..
+        } => changed_hashes(None, document),
+        Action::Save { base, value } => changed_hashes(Some(base), value),
+        Action::Insert { .. }
+        | Action::Move { .. }
+        | Action::Add(_)
+        | Action::RequireNoChildren => BTreeSet::new(),
+    }
+}
+
+/// Returns the hashes of the descriptions in the parts of `document` that differ from `base`.
+pub(crate) fn changed_hashes<'a>(
+    base: Option<&Document>,
+    document: &'a Document,
+) -> BTreeSet<&'a str> {
+    let mut hashes = BTreeSet::new();
+    let mut left = vec![(base, document)];
+    while let Some((base, document)) = left.pop() {
+        match (base, document) {
+            _ if base == Some(document) => {}
+            (_, Document::Scalar(_)) => {}
+            _ if let Some(fields) = fields(document) => {
+                hashes.extend(fields.iter().filter_map(|(key, field)| match field {
+                    Document::Scalar(hash) if key.as_str() == "hash" => hash.as_text(),
+                    _ => None,
+                }));
+            }
+            (Some(Document::Object(base)), Document::Object(members)) => {
+                let base = by_key(base);
+                left.extend(
+                    members
+                        .iter()
+                        .map(|(key, member)| (base.get(key).copied(), member)),
+                );
+            }
+            (Some(Document::List(base)), Document::List(items)) => {
+                let base =
+                    BTreeMap::from_iter(base.iter().filter_map(|item| Some((id(item)?, item))));
+                left.extend(
+                    items
+                        .iter()
+                        .map(|item| (id(item).and_then(|id| base.get(&id).copied()), item)),
+                );
+            }
+            (_, Document::Object(members)) => {
+                left.extend(members.iter().map(|(_, member)| (None, member)))
+            }
+            (_, Document::List(items)) => left.extend(items.iter().map(|item| (None, item))),
+        }
+    }
+    hashes
+}
+
+/// Writes all attributes of each replaced file again. A replica skips unchanged ones, so the winner of two concurrent files
+/// could otherwise end up with the other's size.
+pub(crate) fn rewrite_replaced(
+    path: &Path<'static>,
+    planted: &Planted<'_>,
+    edits: &mut Vec<Edit>,
+) -> Result<(), PlanError> {
+    match &planted.content {
+        PlantedContent::Bag(children) => {
+            for child in children
+                .iter()
+                .filter(|child| !matches!(child.content, PlantedContent::Kept(_)))
+            {
+                rewrite_replaced(&path.child(&child.label)?, child, edits)?;
+            }
+        }
+        PlantedContent::Value(Value::Null)
+            if planted.origin.is_some() && blob_of(&planted.attributes).is_some() =>
+        {
+            let removed = FILE_ATTRIBUTES
+                .iter()
+                .filter_map(|name| Some((Name::new(name).ok()?, Value::Null)));
+            for attributes in [removed.collect(), planted.attributes.clone()] {
+                let path = path.clone();
+                edits.push(Edit::SetAttributes { path, attributes });
+            }
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 /// Returns the document with a null in place of each file.

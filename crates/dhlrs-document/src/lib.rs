@@ -51,6 +51,7 @@ pub use basis::{Basis, StoredCopy};
 pub use context::Context;
 pub use difference::changed_attributes;
 pub use error::{PlanError, PlanErrorKind};
+pub use files::{attached_hashes, blob_of};
 pub use item_matcher::sources;
 pub use labels::{LabelSeed, RULES, first_label, label_of};
 pub use planner::{Plan, check_edit, plan, position_at};

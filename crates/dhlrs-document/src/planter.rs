@@ -3,15 +3,17 @@
 mod list_items;
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::document::Document;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, BagNode, Label, NodeId, Text, Value};
+use dhlrs_blob::BlobId;
 
 use crate::base::by_key;
 use crate::digest::Digest;
-use crate::error::{PlanError, PlanErrorKind};
+use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::{UniqueLabels, key_label};
 use crate::planted::{Planted, PlantedContent};
 use crate::scalars::with_stored_type;
@@ -44,12 +46,12 @@ impl<'a> Style<'a> {
         old: Option<BagNode<'a>>,
     ) -> Result<(Planted<'a>, bool), PlanError> {
         let label = old.map_or_else(|| key_label("value"), |old| Ok(old.label().clone()))?;
-        let mut planter = Planter::new(self, BTreeMap::new());
+        let mut planter = Planter::new(self, old, BTreeMap::new());
         let mut planted = planter.node(label.clone(), document, old)?;
         // Only a complete pass reveals which items have moved between lists.
         let moved = planter.moved_items(old);
         if !moved.is_empty() {
-            planter = Planter::new(self, moved);
+            planter = Planter::new(self, old, moved);
             planted = planter.node(label, document, old)?;
         }
         Ok((planted, planter.rearranges))
@@ -80,6 +82,10 @@ impl<'a> Style<'a> {
 
 struct Planter<'a> {
     style: Style<'a>,
+    /// The bag node that the document replaces.
+    top: Option<BagNode<'a>>,
+    /// The files at and below `top`.
+    old_files: OnceCell<BTreeSet<BlobId>>,
     /// The old items that the document has moved to another list, by their identity.
     moved: BTreeMap<Digest, BagNode<'a>>,
     /// The old list items that are paired with a new one.
@@ -95,9 +101,15 @@ struct Planter<'a> {
 }
 
 impl<'a> Planter<'a> {
-    const fn new(style: Style<'a>, moved: BTreeMap<Digest, BagNode<'a>>) -> Self {
+    const fn new(
+        style: Style<'a>,
+        top: Option<BagNode<'a>>,
+        moved: BTreeMap<Digest, BagNode<'a>>,
+    ) -> Self {
         Self {
             style,
+            top,
+            old_files: OnceCell::new(),
             moved,
             claimed: BTreeSet::new(),
             kept: BTreeSet::new(),
@@ -141,15 +153,17 @@ impl<'a> Planter<'a> {
         if let Some(old) = old.filter(|old| self.is_unchanged(*old, document)) {
             return Ok(self.keep(label, old));
         }
-        if !self.style.is_typed && files::is_description(document) {
-            return Err(files::not_attached(&label));
-        }
         if self.style.is_update && old.is_some_and(|old| old.resolver().is_some()) {
             return Err(PlanErrorKind::ResolverGuard.because(format!(
                 "`{label}` has a resolver, which an update would replace: write the other fields with a patch"
             )));
         }
+        let mut attributes = old.map_or_else(Attributes::new, files::other_attributes);
         let (content, shape) = match document {
+            _ if let Some(file) = self.file(&label, document)? => {
+                attributes.merge(&file);
+                (PlantedContent::Value(Value::Null), None)
+            }
             Document::Scalar(value) => {
                 let stored = old.and_then(|old| old.stored_value());
                 let value = with_stored_type(value, stored, self.style.is_typed);
@@ -176,7 +190,7 @@ impl<'a> Planter<'a> {
         };
         let mut planted = Planted {
             label,
-            attributes: old.map_or_else(Attributes::new, files::other_attributes),
+            attributes,
             content,
             origin: old,
         };
@@ -186,6 +200,35 @@ impl<'a> Planter<'a> {
         );
         planted.mark(marks::NUMBERS, Value::Null);
         Ok(planted)
+    }
+
+    /// Returns the attributes of the file that a document attaches. `None`: the document is ordinary data.
+    fn file(&self, label: &Label, document: &Document) -> Result<Option<Attributes>, PlanError> {
+        if !files::is_description(document) {
+            return Ok(None);
+        }
+        let Some((blob, attributes)) = files::parse(document) else {
+            if self.style.is_typed {
+                return Ok(None);
+            }
+            return Err(invalid(format!(
+                "the `$file` in `{label}` must have `hash` and `size`, and may have `name` and `type`; write your own key \
+                 as `$$file`"
+            )));
+        };
+        let old_files = self.old_files.get_or_init(|| {
+            let below = self.top.iter().flat_map(BagNode::stored_walk);
+            let nodes = below.map(|visited| visited.node).chain(self.top);
+            nodes
+                .filter_map(|node| files::blob_of(node.attributes()))
+                .collect()
+        });
+        if old_files.contains(&blob) || (self.style.context.has_file)(blob) {
+            return Ok(Some(attributes));
+        }
+        Err(PlanErrorKind::NoBlob.because(format!(
+            "`{label}` describes a file that this write cannot attach: upload the file to this store, or leave it out"
+        )))
     }
 
     fn is_unchanged(&self, old: BagNode<'_>, document: &Document) -> bool {

@@ -5,7 +5,7 @@ mod pruning;
 
 use std::collections::BTreeMap;
 
-use dhlrs_blob::BlobId;
+use dhlrs_blob::{BlobId, PIECE_BYTES};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::Authority;
 use dhlrs_wire::access::Right;
@@ -52,6 +52,8 @@ enum Job {
         store: StoreName,
         /// The part to fetch from other processes if the disk does not have it. `None`: do not fetch.
         missing: Option<(BlobId, Wanted)>,
+        /// The blob that the request uploads. `None`: the request only reads.
+        upload: Option<BlobId>,
     },
     /// Read an already fetched piece. The fields are the blob, the download id, and the id of the request that gets the
     /// piece.
@@ -83,10 +85,16 @@ impl Blobs {
         };
         // Fetch only for this process and for clients, which announce no name. Other processes fetch blobs themselves.
         let missing = missing.filter(|_| router.peers.routes().next_hop(source).is_none());
+        let upload = match &request {
+            BlobRequest::Offer(outline) => Some(outline.id()),
+            BlobRequest::Put { id, .. } => Some(*id),
+            _ => None,
+        };
         let job = Job::Request {
             id,
             store: store.clone(),
             missing,
+            upload,
         };
         self.start_request_job(router, id, store, job, request);
     }
@@ -110,8 +118,21 @@ impl Blobs {
             )),
         };
         match job {
-            Job::Request { id, store, missing } => match (result, missing) {
+            Job::Request {
+                id,
+                store,
+                missing,
+                upload,
+            } => match (result, missing) {
                 (Ok(Some(reply)), _) => {
+                    // The disk works in order, so a prune that is still running may delete the blob.
+                    if let (Some(blob), BlobReply::Held { pieces }) = (upload, &reply)
+                        && u64::from(*pieces) * PIECE_BYTES as u64 >= blob.size_bytes.max(1)
+                        && self.pruning.is_none()
+                        && let Some(store) = router.stores.get_mut(&store)
+                    {
+                        store.note_upload(blob);
+                    }
                     router.complete(id, Ok(Reply::Blob(Box::new(reply))));
                 }
                 (Err(refusal), _) => router.complete(id, Err(refusal)),

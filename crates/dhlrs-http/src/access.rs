@@ -1,12 +1,12 @@
 //! Access checks: origins, host names, tokens and scopes.
 
+pub(crate) mod files;
 pub(crate) mod jwt;
 pub(crate) mod keys;
 pub(crate) mod options;
 pub(crate) mod rule_stores;
 pub(crate) mod tokens;
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -14,10 +14,7 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, header};
-use dhlrs_bag::{Content, Edit, Value};
-use dhlrs_node::StoreHandle;
 use dhlrs_path::{NodeName, Path};
-use dhlrs_wire::View;
 use dhlrs_wire::access::{AccessScope, Permit, Principal, PrincipalKind, Right};
 
 use crate::access::jwt::user::User;
@@ -250,69 +247,4 @@ pub(crate) fn lacking_right(why: &str, permits: &[Permit]) -> Failure {
         0 => format!("{why}; the token has {listed}"),
         more => format!("{why}; the token has {listed}, and {more} more"),
     })
-}
-
-/// Refuses an edit outside the token's scope. A scoped token may set a [`BLOB`] attribute only to a hash that the
-/// branch already contains. Otherwise the caller could download any attachment whose hash it knows.
-pub(crate) async fn check_edit(
-    principal: &Principal,
-    target: &Target,
-    store: &StoreHandle,
-    edit: &Edit,
-) -> Result<(), Failure> {
-    check_place(principal, Right::Write, target, edit.path())?;
-    if principal
-        .scope(Right::Write, target.is_here)
-        .has_all_stores()
-    {
-        return Ok(());
-    }
-    let mut hashes = written_hashes(edit);
-    if hashes.is_empty() {
-        return Ok(());
-    }
-    let mut rows = store
-        .read(edit.path().without_query())
-        .view(View::Stored)
-        .await?;
-    while let Some(row) = rows.next().await? {
-        if let Some(hash) = row.attributes.get(BLOB).and_then(Value::as_text) {
-            hashes.remove(hash);
-        }
-    }
-    match hashes.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::denied(
-            "a token with scopes cannot set the attribute `blob` to a new hash",
-        )
-        .hint("attach the file with PUT ?attachment")),
-    }
-}
-
-/// Returns the strings that the edit writes to [`BLOB`] attributes.
-fn written_hashes(edit: &Edit) -> BTreeSet<&str> {
-    let (mut values, mut rows) = (Vec::new(), &[][..]);
-    match edit {
-        Edit::Set {
-            path,
-            content,
-            attributes,
-            ..
-        } => {
-            values.extend(attributes.as_ref().and_then(|own| own.get(BLOB)));
-            match content {
-                Some(Content::Branch(branch)) => rows = branch.rows(),
-                Some(Content::Value(value))
-                    if path.query().is_some_and(|query| query.includes(BLOB)) =>
-                {
-                    values.push(value)
-                }
-                _ => {}
-            }
-        }
-        Edit::Replace { branch, .. } | Edit::Merge { branch, .. } => rows = branch.rows(),
-        _ => {}
-    }
-    values.extend(rows.iter().filter_map(|row| row.attributes.get(BLOB)));
-    values.into_iter().filter_map(Value::as_text).collect()
 }

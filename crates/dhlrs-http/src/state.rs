@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex};
 use dhlrs_node::NodeHandle;
 use tokio::sync::Semaphore;
 
+use crate::access::files::Senders;
 use crate::access::options::{Callers, Options};
 use crate::access::rule_stores::RuleStores;
 use crate::access::tokens::Tokens;
@@ -52,6 +53,7 @@ pub(crate) struct Api {
     pub(crate) places: Arc<Mutex<StreamSlots>>,
     pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
+    pub(crate) senders: Senders,
     pub(crate) bodies: Semaphore,
     pub(crate) batched_writes: BatchedWrites,
     pub(crate) large_bodies: LargeBodies,
@@ -83,6 +85,7 @@ impl Api {
             places: Arc::default(),
             broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
+            senders: Senders::default(),
             bodies: Semaphore::new(BODIES_MAX),
             batched_writes: BatchedWrites::default(),
             large_bodies: LargeBodies::default(),

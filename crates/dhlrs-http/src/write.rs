@@ -18,7 +18,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 
-use crate::access::{check_edit, check_place, keys};
+use crate::access::{check_place, files, keys};
 use crate::request::body;
 use crate::request::parameters::Parameters;
 use crate::request::target::{Target, with_encoded_slashes};
@@ -32,6 +32,7 @@ use crate::write::expiry::ttl_of;
 pub(crate) struct Writer<'a> {
     pub(crate) store: StoreHandle,
     pub(crate) principal: &'a Arc<Principal>,
+    pub(crate) senders: &'a files::Senders,
     pub(crate) target: &'a Target,
     pub(crate) request: &'a Parts,
     pub(crate) parameters: &'a Parameters,
@@ -70,11 +71,6 @@ impl Writer<'_> {
         self.parameters
             .only(&["typed", "reason", "add", "ttl", "lock", "list", "keyed"])?;
         let (content, attributes) = body::typed_content(&self.body)?;
-        let written = set(
-            self.target.bag_node()?.clone(),
-            (Some(content.clone()), attributes.clone()),
-        );
-        check_edit(self.principal, self.target, &self.store, &written).await?;
         self.append(NewItem::Content(content), attributes, None)
             .await
     }
@@ -193,9 +189,10 @@ impl Writer<'_> {
     ) -> Result<WriteOutcome, (Option<usize>, Failure)> {
         for (index, step) in steps.edits.iter().enumerate() {
             self.check_rights(&step.edit)
-                .await
                 .map_err(|failure| (Some(index), failure))?;
         }
+        let checked = files::check(self, &steps.edits).await;
+        checked.map_err(|failure| (None, failure))?;
         let only = (steps.edits.len() == 1 && steps.guards.is_empty()).then_some(0);
         let write = self
             .parameters
@@ -215,7 +212,7 @@ impl Writer<'_> {
         }
     }
 
-    async fn check_rights(&self, edit: &Edit) -> Result<(), Failure> {
+    fn check_rights(&self, edit: &Edit) -> Result<(), Failure> {
         if let Edit::Document { path, action } = edit
             && let Action::Move { list, .. } = &**action
         {
@@ -223,7 +220,7 @@ impl Writer<'_> {
                 check_place(self.principal, Right::Write, self.target, list)?;
             }
         }
-        check_edit(self.principal, self.target, &self.store, edit).await
+        check_place(self.principal, Right::Write, self.target, edit.path())
     }
 
     /// Returns the precondition in the headers, and the revision since which the bag node must be unchanged.

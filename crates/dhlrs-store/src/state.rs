@@ -6,12 +6,14 @@ pub(crate) mod attributions;
 pub(crate) mod checks;
 pub(crate) mod deadlines;
 pub(crate) mod emitted;
+pub(crate) mod files;
 pub(crate) mod head;
 pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod schedule;
 pub(crate) mod session;
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use dhlrs_bag::Snapshot;
@@ -31,6 +33,7 @@ use crate::request::{ErrandId, RequestId};
 use crate::state::attributions::Attributions;
 use crate::state::checks::Checks;
 use crate::state::emitted::Emitted;
+use crate::state::files::KnownFiles;
 use crate::state::head::Head;
 use crate::state::names::Names;
 
@@ -48,6 +51,8 @@ pub(crate) struct State {
     pub(crate) closed_sessions: Vec<[u8; 16]>,
     pub(crate) emitted: Emitted,
     pub(crate) checks: Checks,
+    /// The planner fills its cache through a shared reference.
+    pub(crate) files: RefCell<KnownFiles>,
     pub(crate) attributions: Attributions,
     /// The retained log files. `None`: the driver keeps no history.
     pub(crate) kept_log: Option<Arc<dyn LogSource>>,
@@ -115,6 +120,7 @@ impl State {
             closed_sessions: Vec::new(),
             emitted: Emitted::default(),
             checks: Checks::default(),
+            files: RefCell::default(),
             attributions: Attributions::default(),
             kept_log: None,
             checkpoint: Checkpointing::default(),

@@ -1,9 +1,11 @@
 //! Attachment calls, and uploads to the server.
 
-use dhlrs_bag::{Attributes, Value};
+use dhlrs_bag::Value;
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
+use dhlrs_document::blob_of;
 use dhlrs_json::Attachment;
 use dhlrs_path::Path;
+use dhlrs_store::Store;
 use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind, Reply, Request, WriteOutcome};
 use serde_json::json;
 
@@ -55,6 +57,7 @@ pub(crate) async fn upload_only(
 ) -> Result<Instruction> {
     let (id, _) = keep(BlobDisk(store), content).await?;
     store.with_kept(|kept| kept.attaching.remove(&id));
+    with_store(store, |open| open.note_upload(id));
     let attachment = Attachment::new(id, &call.name, &call.mime);
     Ok(Instruction::answer(json!(attachment).to_string()))
 }
@@ -131,7 +134,7 @@ pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
         .await?
         .map(|row| row.attributes)
         .unwrap_or_default();
-    let id = attached(&attributes).ok_or_else(|| {
+    let id = blob_of(&attributes).ok_or_else(|| {
         Failure::refused(
             RefusalKind::Missing,
             format!("{path}: nothing is attached to it"),
@@ -269,6 +272,7 @@ async fn delete(store: &Handle, mut ids: Vec<BlobId>) -> Result<u64> {
         ids.iter().for_each(|id| _ = kept.uploads.remove(id));
     });
     if !ids.is_empty() {
+        with_store(store, Store::forget_uploads);
         store
             .shared
             .commit(
@@ -281,11 +285,10 @@ async fn delete(store: &Handle, mut ids: Vec<BlobId>) -> Result<u64> {
     Ok(ids.iter().map(|id| id.size_bytes).sum())
 }
 
-pub(crate) fn attached(attributes: &Attributes) -> Option<BlobId> {
-    Some(BlobId {
-        hash: attributes.get("blob")?.as_text()?.parse().ok()?,
-        size_bytes: attributes.get("size")?.as_int()?.try_into().ok()?,
-    })
+fn with_store(store: &Handle, call: impl FnOnce(&mut Store)) {
+    store
+        .shared
+        .with(|process| process.engine.store_mut(store.name()).map(call));
 }
 
 /// Uploads all local attachments. An attachment that the server refuses does not block the others.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use dhlrs_document::blob_of;
 use dhlrs_json::hex;
 use dhlrs_store::{CutOff, Store};
 use dhlrs_wire::{Problem, ProblemKind};
 use serde_json::json;
 
-use crate::attachments::attached;
 use crate::failure::{Failure, Result};
 use crate::handle::Handle;
 use crate::instruction::Instruction;
@@ -79,7 +79,7 @@ pub(crate) fn unsent(handle: &Handle) -> Result<Instruction> {
             .take_while(|_| !uploads.is_empty());
         let shown = nodes.filter_map(|node| {
             Some((
-                attached(node.attributes()).filter(|id| uploads.contains(id))?,
+                blob_of(node.attributes()).filter(|id| uploads.contains(id))?,
                 Some(node.path().to_string()),
             ))
         });

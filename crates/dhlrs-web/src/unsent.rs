@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::{BagNode, Content, Tree};
 use dhlrs_blob::BlobId;
+use dhlrs_document::blob_of;
 use dhlrs_json::document::content_json;
 use dhlrs_path::{Path, Pattern};
 use serde_json::json;
 
-use crate::attachments::attached;
 use crate::failure::{Failure, Result};
 use crate::handle::Handle;
 use crate::instruction::Instruction;
@@ -83,5 +83,5 @@ fn document_json(node: BagNode<'_>) -> String {
 fn attachments(top: BagNode<'_>) -> impl Iterator<Item = (BagNode<'_>, BlobId)> {
     let below = top.stored_walk().map(|visited| visited.node);
     let nodes = [top].into_iter().chain(below);
-    nodes.filter_map(|node| Some((node, attached(node.attributes())?)))
+    nodes.filter_map(|node| Some((node, blob_of(node.attributes())?)))
 }

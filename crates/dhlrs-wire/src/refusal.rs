@@ -327,6 +327,7 @@ impl From<dhlrs_document::PlanError> for Refusal {
         let kind = match error.kind {
             Kind::Invalid | Kind::WrongType => RefusalKind::Invalid,
             Kind::Missing => RefusalKind::Missing,
+            Kind::NoBlob => RefusalKind::NoBlob,
             Kind::BadPosition => RefusalKind::BadPosition,
             Kind::TooLarge => RefusalKind::TooLarge,
             Kind::PreconditionFailed => RefusalKind::PreconditionFailed,

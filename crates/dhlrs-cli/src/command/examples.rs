@@ -177,9 +177,10 @@ specifies another type. XML text and attributes also become strings, unless the 
 
 pub(super) const TRANSACTION: &str = r#"Each line of stdin is a step, a JSON object with these fields:
 
-  op     set, remove, add or check
+  op     set, remove, add, attach or check
   path   the path of the bag node, relative to ADDRESS
   value  for set, any JSON; for add, a number
+  file   for attach, the file to upload; `type` sets its media type
   if     a precondition: missing, present, or a revision (compare-and-swap: nothing at or below
          the path may have changed since that revision)
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use dhlrs::{BlobId, Revision};
+use dhlrs::{Attachment, BlobId, Revision, StoreHandle};
 use serde_json::json;
 use tokio::fs::File;
 
@@ -82,6 +82,19 @@ pub(crate) async fn attach(
         false => hash.to_string(),
     })?;
     Ok(Exit::Done)
+}
+
+/// Uploads a file, and returns the document that attaches it.
+pub(super) async fn upload(
+    client: &Client,
+    store: &StoreHandle,
+    file: &Path,
+    mime: &str,
+) -> Result<Attachment, Failure> {
+    let opened = File::open(file).await;
+    let upload = store.upload(opened.map_err(|cause| unreadable(file, cause))?);
+    let upload = upload.file_name(name_of(file)).mime(mime);
+    Ok(upload.patience(patience(client)).await?)
 }
 
 fn name_of(file: &Path) -> String {

@@ -24,6 +24,9 @@ impl Blobs {
         match router.stores.get_mut(&store).map(Store::named_blobs) {
             Some(Ok(named)) => {
                 self.pruning = Some(id);
+                if !dry_run && let Some(store) = router.stores.get_mut(&store) {
+                    store.forget_uploads();
+                }
                 router.out.push(Output::PruneBlobs {
                     store,
                     job: id,

@@ -131,6 +131,7 @@ async fn write(
     let mut writer = Writer {
         store: store.attributed_to(principal.clone()),
         principal,
+        senders: &api.senders,
         target,
         request,
         parameters,

@@ -9,7 +9,6 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::{Precondition, Value};
 use dhlrs_blob::BLOB_BYTES_MAX;
-use dhlrs_json::document::PlanError;
 use dhlrs_node::{AttachBuilder, Error, Fetched, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
@@ -76,12 +75,7 @@ pub(crate) async fn attach(
         attach = attach.reason(reason);
     }
     let _turn = api.uploads.acquire().await;
-    let attached = attach.await.map_err(|error| {
-        // The store's edit numbers mean nothing to the caller.
-        let mut failure = Failure::from(error);
-        failure.take_edit();
-        failure
-    })?;
+    let attached = attach.await.map_err(Error::without_edit)?;
     let more = format!(
         r#","blob":"{}","size":{}"#,
         attached.blob.hash, attached.blob.size_bytes
@@ -144,9 +138,11 @@ impl Received {
         }
         file.flush().await?;
         file.rewind().await?;
+        let hash = hasher.finalize();
+        api.senders.note(request, &hash.to_hex());
         Ok(Self {
             file,
-            hash: hasher.finalize(),
+            hash,
             _space: (taken, share),
         })
     }

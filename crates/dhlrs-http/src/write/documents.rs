@@ -33,7 +33,6 @@ impl DocumentWriter<'_> {
             "base",
             "confirm",
             "parts",
-            "files",
             "ttl",
             "held",
             "lock",
@@ -44,7 +43,7 @@ impl DocumentWriter<'_> {
             self.0.refuse_conditions(
                 "omit the header or `parts`: a write with `parts` is not atomic, so it cannot have a precondition",
             )?;
-            parameters.only(&["reason", "parts", "files"])?;
+            parameters.only(&["reason", "parts"])?;
         }
         let path = target.path()?;
         let action = if parameters.flag("base")? {
@@ -74,9 +73,7 @@ impl DocumentWriter<'_> {
             )
             .hint("send a JSON Merge Patch, or POST /v2/transactions/STORE"));
         }
-        self.0
-            .parameters
-            .only(&["reason", "files", "ttl", "lock"])?;
+        self.0.parameters.only(&["reason", "ttl", "lock"])?;
         self.answer(
             self.0.target.bag_node()?,
             Action::Patch(Document::parse(&self.0.body)?),
@@ -180,7 +177,7 @@ impl DocumentWriter<'_> {
         }
         self.0
             .refuse_conditions("a step of a transaction must specify its condition in `if`")?;
-        self.0.parameters.only(&["reason", "files", "lock"])?;
+        self.0.parameters.only(&["reason", "lock"])?;
         let steps = Steps::parse(&steps).map_err(Failure::bad_input)?;
         let written = self.0.send(steps, &Path::ROOT, Receipt::Nothing).await;
         let outcome = written.map_err(|(step, failure)| failure.in_step(step))?;

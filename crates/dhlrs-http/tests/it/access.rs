@@ -1,7 +1,7 @@
 //! Origins, host names and tokens.
 
 use dhlrs_http::{Options, Tokens};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 use crate::world::World;
 
@@ -387,4 +387,135 @@ fn a_typo_in_the_scopes_of_a_token_is_refused_with_its_cause() {
         );
     }
     Tokens::parse("0123456789abcdef write nodes main/a read/").unwrap();
+}
+
+/// Sends a request with a token, and returns the status and the JSON of the answer.
+async fn ask_as(world: &World, token: &str, request: &str, body: &Json) -> (u16, Json) {
+    let answer = world.ask_with(request, &[token], &body.to_string()).await;
+    (answer.status, answer.json())
+}
+
+#[tokio::test]
+async fn a_token_with_scopes_gains_no_file_by_its_hash() {
+    let world = with_tokens().await;
+    ask_as(
+        &world,
+        ALL,
+        "PUT /v2/stores/main/vault?attachment",
+        &json!("secret"),
+    )
+    .await;
+    let (_, stored) = ask_as(&world, ALL, "GET /v2/stores/main/vault", &Json::Null).await;
+    let (_, uploaded) = ask_as(
+        &world,
+        ALL,
+        "POST /v2/transactions/main?upload",
+        &json!("new"),
+    )
+    .await;
+    for file in [stored, uploaded] {
+        let fields = &file["$file"];
+        for (request, body) in [
+            ("PUT /v2/stores/main/orders/o2", file.clone()),
+            ("PUT /v2/stores/main/orders/o2?update", json!([file])),
+            (
+                "PUT /v2/stores/main/orders/o2%3Fblob",
+                fields["hash"].clone(),
+            ),
+            ("PATCH /v2/stores/main/orders", json!({ "o2": file })),
+            (
+                "POST /v2/stores/main/orders?typed",
+                json!({ "$value": null, "attrs": { "blob": fields["hash"] } }),
+            ),
+            (
+                "POST /v2/stores/main/orders?typed",
+                json!({ "$bag": [["a", null, { "blob": fields["hash"] }]] }),
+            ),
+            ("POST /v2/stores/main/orders", json!({ "scan": file })),
+            (
+                "PUT /v2/stores/main/orders?base",
+                json!({ "base": { "a": file }, "value": { "a": file, "b": file } }),
+            ),
+            (
+                "POST /v2/transactions/main",
+                json!([{ "op": "set", "path": "orders.o2", "value": file }]),
+            ),
+        ] {
+            assert_eq!(
+                ask_as(&world, TILL, request, &body).await.0,
+                403,
+                "{request}"
+            );
+        }
+        // Without the key `mask`, this data looks like a description.
+        let record = "/v2/stores/main/orders/o3";
+        let masked = json!({ "f": { "$file": fields, "mask": 1 } });
+        assert_eq!(
+            ask_as(&world, TILL, &format!("PUT {record}"), &masked)
+                .await
+                .0,
+            200
+        );
+        let unmask = json!({ "base": { "f": { "mask": 1 } }, "value": { "f": {} } });
+        ask_as(&world, TILL, &format!("PUT {record}?base"), &unmask).await;
+        let download = format!("GET {record}/f?attachment");
+        assert_eq!(world.ask_with(&download, &[TILL], "").await.status, 404);
+    }
+}
+
+#[tokio::test]
+async fn a_token_with_scopes_attaches_its_uploads_and_copies_its_files() {
+    let world = with_tokens().await;
+    let orders = "/v2/stores/main/orders";
+    let (_, uploaded) = ask_as(
+        &world,
+        TILL,
+        "POST /v2/transactions/main?upload",
+        &json!("own"),
+    )
+    .await;
+    ask_as(
+        &world,
+        ALL,
+        &format!("PUT {orders}/o2/scan?attachment"),
+        &json!("given"),
+    )
+    .await;
+    let (_, read) = ask_as(&world, TILL, &format!("GET {orders}/o2"), &Json::Null).await;
+    let copy = json!({ "own": uploaded, "given": read["scan"] });
+    assert_eq!(
+        ask_as(&world, TILL, &format!("PUT {orders}/o3"), &copy)
+            .await
+            .0,
+        200
+    );
+    for name in ["own", "given"] {
+        let download = format!("GET {orders}/o3/{name}?attachment");
+        assert_eq!(
+            ask_as(&world, TILL, &download, &Json::Null).await,
+            (200, json!(name))
+        );
+    }
+
+    // A form still has a file that was replaced meanwhile.
+    ask_as(&world, ALL, &format!("DELETE {orders}/o3"), &Json::Null).await;
+    ask_as(
+        &world,
+        ALL,
+        &format!("PUT {orders}/o2/scan?attachment"),
+        &json!("newer"),
+    )
+    .await;
+    let save = json!({ "base": read, "value": { "scan": read["scan"], "paid": true } });
+    assert_eq!(
+        ask_as(&world, TILL, &format!("PUT {orders}/o2?base"), &save)
+            .await
+            .0,
+        200
+    );
+    let download = format!("GET {orders}/o2/scan?attachment");
+    assert_eq!(
+        ask_as(&world, TILL, &download, &Json::Null).await.1,
+        "newer"
+    );
 }

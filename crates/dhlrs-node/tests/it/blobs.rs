@@ -329,3 +329,92 @@ async fn a_blob_that_goes_before_its_bag_node_names_it_is_sent_again() {
     attach.progress(prune_once).await.unwrap();
     assert_eq!(fetch(&store, "map").await.unwrap(), content(900));
 }
+
+#[tokio::test]
+async fn an_upload_is_attached_only_in_its_store_and_only_until_a_prune() {
+    let mesh = Mesh::default();
+    let stores = ["main", "other"].map(StoreOptions::owned);
+    let node = start(
+        stores
+            .into_iter()
+            .fold(mesh.node("base"), NodeBuilder::store),
+    )
+    .await;
+    let main = node.store("main").await.unwrap();
+    let other = node.store("other").await.unwrap();
+    let kept = main.upload(Cursor::new(content(PIECE + 1))).await.unwrap();
+    let empty = main.upload(Cursor::new([])).await.unwrap();
+    let late = main.upload(Cursor::new(b"late")).await.unwrap();
+    main.set_from("files", &[&kept, &empty]).await.unwrap();
+    main.prune_attachments().await.unwrap();
+
+    main.set_from("copy", &kept).await.unwrap();
+    assert_eq!(fetch(&main, "copy").await.unwrap(), content(PIECE + 1));
+    for (store, file) in [(&other, &kept), (&main, &late)] {
+        let refused = store.set_from("dangling", file).await.unwrap_err();
+        assert_eq!(refused.refusal(), Some(RefusalKind::NoBlob));
+    }
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_replica_copies_a_file_that_it_has_not_fetched() {
+    let mesh = Mesh::default();
+    let camp = start(replica(&mesh, "camp")).await;
+    let base = join(replica(&mesh, "base"), &["camp"]).await;
+    reached(&base, "camp").await;
+    let (at_camp, at_base) = (field(&camp).await, field(&base).await);
+    let file = at_camp.upload(Cursor::new(b"roof")).await.unwrap();
+    at_camp.set_from("photo", &file).await.unwrap();
+    told(&at_base, "photo").await;
+
+    at_base.set_from("copy", &file).await.unwrap();
+    assert_eq!(fetch(&at_base, "copy").await.unwrap(), b"roof");
+    for node in [camp, base] {
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test]
+async fn of_two_descriptions_at_one_place_one_shows_whole() {
+    let mesh = Mesh::default();
+    let camp = start(replica(&mesh, "camp")).await;
+    let base = join(replica(&mesh, "base"), &["camp"]).await;
+    let (at_camp, at_base) = (field(&camp).await, field(&base).await);
+    let write = async |store: &StoreHandle, name: &str, bytes: &[u8]| {
+        let file = store
+            .upload(Cursor::new(bytes.to_vec()))
+            .file_name(name)
+            .await
+            .unwrap();
+        let record = std::collections::BTreeMap::from([("photo", file)]);
+        store.set_from("well", &record).await.unwrap();
+    };
+    write(&at_camp, "a.jpg", b"before").await;
+    told(&at_base, "well.photo").await;
+
+    // One replica keeps the name of the old file, and the other its size.
+    let link = mesh.bus.link("base", "camp");
+    link.cut();
+    write(&at_camp, "a.jpg", b"much longer").await;
+    write(&at_base, "b.jpg", b"second").await;
+    link.heal();
+    until_async("both show the same", || async {
+        let camp = at_camp.get("well.photo").await.unwrap().unwrap();
+        let base = at_base.get("well.photo").await.unwrap().unwrap();
+        camp.attributes() == base.attributes()
+    })
+    .await;
+    reached(&base, "camp").await;
+    let mut copy = Vec::new();
+    let fetched = soon(at_base.fetch("well.photo", &mut copy).into_future()).await;
+    let shown = (fetched.unwrap().file_name, String::from_utf8(copy).unwrap());
+    let shown = (shown.0.as_str(), shown.1.as_str());
+    assert!(
+        [("a.jpg", "much longer"), ("b.jpg", "second")].contains(&shown),
+        "{shown:?}"
+    );
+    for node in [camp, base] {
+        node.shutdown().await;
+    }
+}

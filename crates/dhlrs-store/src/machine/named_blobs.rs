@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{BagNode, Name, Value};
-use dhlrs_blob::BlobHash;
+use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_feed::{Cell, Payload, TreeOp};
 use dhlrs_reducer::{FieldRecords, Verdict};
 use dhlrs_wire::{Refusal, RefusalKind};
@@ -14,6 +14,16 @@ use crate::machine::Store;
 const BLOB: &str = "blob";
 
 impl Store {
+    /// Lets a `$file` attach a blob that has just arrived in full.
+    pub fn note_upload(&mut self, blob: BlobId) {
+        self.state.files.get_mut().note_upload(blob);
+    }
+
+    /// Forgets the recent uploads. Call this before unreferenced blobs are deleted.
+    pub fn forget_uploads(&mut self) {
+        self.state.files.get_mut().uploads.clear();
+    }
+
     /// Returns the hashes referenced by any bag node, conflict, draft, waiting event or field record. Trees
     /// that are not on disk yet are included, because any of them may survive a crash. `O(bag nodes + events)`.
     ///
