@@ -2,17 +2,18 @@
 
 use std::io::{self, Read};
 
-use dhlrs::Error;
+use dhlrs::{Error, StoreHandle};
 use dhlrs_bag::formats::Utf8Reader;
 use dhlrs_json::document::Steps;
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
+use serde_json::{Map, Value, json};
 use tokio::task::spawn_blocking;
 
 use crate::client::Client;
 use crate::command::TransactionArgs;
 use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::output::Output;
-use crate::write::outcome;
+use crate::write::{attach, outcome};
 
 /// The maximum input size: the largest message in its most verbose JSON encoding.
 const INPUT_BYTES_MAX: usize = 8 * MESSAGE_BYTES_MAX;
@@ -27,6 +28,7 @@ pub(crate) async fn transaction(
 ) -> Result<Exit, Failure> {
     let text = spawn_blocking(input).await;
     let text = text.map_err(|cause| broke_off("reading standard input", &cause))??;
+    let store = client.store(&args.target.store);
     let mut steps = Steps::default();
     // The input line number of each step.
     let mut lines: Vec<u64> = Vec::new();
@@ -37,13 +39,16 @@ pub(crate) async fn transaction(
         if lines.len() == EDITS_MAX {
             return Err(too_large(format!("more than {EDITS_MAX} steps")));
         }
-        steps.push_json(&args.target.path, line).map_err(|cause| {
-            // Each line is parsed separately, so the parser always reports line 1.
-            let why = cause
-                .to_string()
-                .replace(" at line 1 column ", " at column ");
-            Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
-        })?;
+        let uploaded = upload(client, &store, line, number).await?;
+        steps
+            .push_json(&args.target.path, uploaded.as_deref().unwrap_or(line))
+            .map_err(|cause| {
+                // Each line is parsed separately, so the parser always reports line 1.
+                let why = cause
+                    .to_string()
+                    .replace(" at line 1 column ", " at column ");
+                Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
+            })?;
         lines.push(number);
     }
     if lines.is_empty() {
@@ -54,7 +59,7 @@ pub(crate) async fn transaction(
         .hint(STEP_HINT));
     }
     let only = (lines.len() == 1 && steps.guards.is_empty()).then_some(0);
-    let mut write = client.store(&args.target.store).write_steps(steps, false);
+    let mut write = store.write_steps(steps, false);
     if let Some(reason) = &args.reason {
         write = write.reason(reason);
     }
@@ -76,6 +81,35 @@ pub(crate) async fn transaction(
         })?;
     let address = client.address(&args.target).to_string();
     outcome::print(&address, &done, json, out)
+}
+
+/// Uploads the file of an `attach` step, and returns the `set` step that attaches it. `None`: the line is another step.
+async fn upload(
+    client: &Client,
+    store: &StoreHandle,
+    line: &str,
+    number: u64,
+) -> Result<Option<String>, Failure> {
+    let Some(mut step) = serde_json::from_str::<Map<_, _>>(line)
+        .ok()
+        .filter(|step| step.get("op") == Some(&"attach".into()))
+    else {
+        return Ok(None);
+    };
+    let mime = step.remove("type").unwrap_or_else(|| "".into());
+    let (Some(Value::String(file)), Value::String(mime), None) =
+        (step.remove("file"), mime, step.get("value"))
+    else {
+        let message = format!(
+            "line {number}: `attach` takes `file`, `type` and `if` as strings, and no `value`"
+        );
+        return Err(Failure::new(FailureKind::BadInput, message)
+            .hint(r#"write {"op":"attach","path":"w1.photo","file":"w1.jpg"}"#));
+    };
+    let attachment = attach::upload(client, store, file.as_ref(), &mime).await?;
+    step.insert("op".to_owned(), "set".into());
+    step.insert("value".to_owned(), json!(attachment));
+    Ok(Some(Value::Object(step).to_string()))
 }
 
 fn input() -> Result<String, Failure> {

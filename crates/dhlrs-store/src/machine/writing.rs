@@ -184,6 +184,12 @@ impl Store {
             },
             has_ttl: head.deadlines.was_used.then_some(&has_ttl),
             is_drafted: &is_drafted,
+            has_file: &|blob| {
+                self.state
+                    .files
+                    .borrow_mut()
+                    .has(blob, &head.bag, head.revision)
+            },
         };
         Planned::new(head, intent, &context)
     }
