@@ -254,9 +254,12 @@ pub enum Precondition {
     Missing,
     /// The node must exist.
     Present,
-    /// The node must exist, and must not have changed after this revision. This covers its value, attributes, resolver,
-    /// label and position, and adding, removing, moving or renaming a child.
+    /// The node must exist, and must not have changed after this revision. A store also checks all its descendants.
     Revision(u64),
+    /// Like `Revision`, but a store checks only the node itself: its value, attributes, resolver, label and position,
+    /// and adding, removing, moving or renaming a child. For clean-up that must succeed beside busy writers.
+    #[doc(hidden)]
+    OwnRevision(u64),
 }
 
 /// An edit with its precondition.

@@ -100,7 +100,9 @@ impl<'a> Judge<'a> {
             let holds = match precondition {
                 Precondition::Missing => revision.is_none(),
                 Precondition::Present => revision.is_some(),
-                Precondition::Revision(last) => revision.is_some_and(|own| own <= last),
+                Precondition::Revision(last) | Precondition::OwnRevision(last) => {
+                    revision.is_some_and(|own| own <= last)
+                }
             };
             if !holds {
                 return Err(Kind::PreconditionFailed.into());

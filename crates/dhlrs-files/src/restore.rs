@@ -394,8 +394,8 @@ impl Restoring<'_> {
             .iter_mut()
             .filter(|(guarded, _)| matches!(guarded.edit, Edit::Remove { .. }))
         {
-            // A new lock may exist at this path by now.
-            guarded.precondition = Some(Precondition::Revision(revision.number));
+            // A new lock may exist at this path by now. A busy writer further down must not stop the restore.
+            guarded.precondition = Some(Precondition::OwnRevision(revision.number));
         }
         if edits.is_empty() {
             return Ok(revision);

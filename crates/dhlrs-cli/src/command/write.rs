@@ -100,10 +100,7 @@ pub struct SetArgs {
 /// The compare-and-swap preconditions shared by `set`, `rm`, `mv` and `rename`.
 #[derive(Debug, clap::Args)]
 pub struct UnchangedArgs {
-    /// Compare-and-swap: writes only if the bag node is unchanged since this revision (N or INCARNATION/N)
-    ///
-    /// For this check, a bag is considered changed when a child is added, removed, moved or renamed, but not when a
-    /// child's value changes. To detect value changes too, use --if-unchanged-since.
+    /// The same as --if-unchanged-since
     #[arg(long, value_name = "REV", value_parser = parse_revision)]
     pub if_rev: Option<RevisionFrom>,
     /// Compare-and-swap: writes only if nothing at or below the bag node has changed since this revision

@@ -94,6 +94,8 @@ fn each_command_is_refused_after_a_field_has_changed() {
                 |since: &str| run(&format!("{command} --if-unchanged-since {}", since.trim()));
             let said = format!("o1 has changed since revision {}", read.trim());
             assert!(guarded(&read).fails(3).contains(&said), "{command}");
+            let by_rev = run(&format!("{command} --if-rev {}", read.trim()));
+            assert!(by_rev.fails(3).contains(&said), "{command}");
             assert!(
                 guarded("999")
                     .fails(3)
@@ -107,5 +109,25 @@ fn each_command_is_refused_after_a_field_has_changed() {
             assert_eq!(run(&format!("get //{store}/o1.status")).ok(), "paid\n");
             assert_ne!(guarded(&changed).ok(), changed, "{command}");
         }
+    }
+}
+
+#[test]
+fn changed_of_a_fresh_get_is_accepted_as_the_revision() {
+    let world = World::new();
+    let server = world.serve(&["--store", "main"]);
+    let run = |line: &str| server.dhlrs(&world, &line.split(' ').collect::<Vec<_>>());
+    run(r#"set //main/list --type json [{"n":1},{"n":2}]"#).ok();
+    run(r#"append //main/list --type json {"n":3}"#).ok();
+    run("set //main/tags [1,2]").ok();
+    run("set //main/o1.pay.card old").ok();
+    run("set //main/o1.pay.card new").ok();
+    for path in ["o1?by", "o1", "list.#0", "list.1", "tags.1"] {
+        run("set //main/o1?by me").ok();
+        run(&format!("set //main/o1.pay.card {}", path.len())).ok();
+        let read = run(&format!("get //main/{path} --json")).ok();
+        let read: serde_json::Value = serde_json::from_str(&read).unwrap();
+        run(&format!("set //main/{path} 7 --if-rev {}", read["changed"])).ok();
+        run("rm //main/o1").ok();
     }
 }

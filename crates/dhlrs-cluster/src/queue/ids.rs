@@ -57,7 +57,7 @@ impl<T> DQueue<T> {
             }
             precondition = match self.read().await?.stored_node(&entry) {
                 Some(used) if job_of(used).is_some() => return Ok(false),
-                Some(stale) => Precondition::Revision(stale.revision()),
+                Some(stale) => Precondition::OwnRevision(stale.revision()),
                 None => Precondition::Missing,
             };
         }

@@ -70,7 +70,7 @@ fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chor
 
 /// Edits a bag node unless it has changed.
 fn unless_changed(node: BagNode<'_>, edit: Edit) -> Chore {
-    vec![only_if(Precondition::Revision(node.revision()), edit)].into()
+    vec![only_if(Precondition::OwnRevision(node.revision()), edit)].into()
 }
 
 /// Returns a problem for each queue with dead-letter jobs.

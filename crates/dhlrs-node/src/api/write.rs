@@ -51,9 +51,8 @@ macro_rules! write_builder {
                 self
             }
 
-            /// Compare-and-swap: writes only if the bag node exists and has not changed since this revision, typically from
-            /// an earlier read. A child's new value does not count as a change of its bag; use
-            /// [`if_unchanged_since`](Self::if_unchanged_since) to detect that too.
+            /// Compare-and-swap, like [`if_unchanged_since`](Self::if_unchanged_since). A batch checks each edit by itself,
+            /// and skips those that fail.
             pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 let RevisionFrom { incarnation, number } = revision.into();
                 self.envelope.precondition = Some(Precondition::Revision(number));

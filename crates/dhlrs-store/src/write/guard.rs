@@ -1,6 +1,8 @@
-//! Revision preconditions that apply to a whole write. They are checked against head, before the edits.
+//! Revision preconditions. Each covers a whole subtree, and is checked against head, before the edits.
 
-use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree, marks};
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, GuardedEdit, Precondition, Tree, marks};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, Revision, RevisionFrom};
 
@@ -21,11 +23,21 @@ pub(crate) struct Guards<'a> {
 impl Guards<'_> {
     /// Refuses a write if one of its preconditions fails, or if it refers to a revision that this store has never had.
     pub(crate) fn check(&self, intent: &Intent) -> Result<(), Refusal> {
-        let numbers = intent.edits.iter().map(|edit| match edit.precondition {
-            Some(Precondition::Revision(number)) => number,
-            _ => 0,
-        });
-        self.check_revision(intent.incarnation, numbers.max().unwrap_or(0))?;
+        let revisions = intent
+            .edits
+            .iter()
+            .filter_map(|edit| match edit.precondition {
+                Some(Precondition::Revision(number)) => Some((number, edit.edit.path())),
+                _ => None,
+            });
+        let revisions = BTreeSet::from_iter(revisions);
+        let newest = revisions.last().map_or(0, |(number, _)| *number);
+        self.check_revision(intent.incarnation, newest)?;
+        if intent.atomic {
+            for (number, path) in revisions {
+                self.check_unchanged(path, number.into())?;
+            }
+        }
         intent.extras.iter().try_for_each(|extra| match extra {
             Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
             Extra::Lead(lead) if self.lead != Some(*lead) => {
@@ -110,20 +122,12 @@ impl Guards<'_> {
                 None => failed(format!("{path} is missing")),
             });
         };
-        if !is_shifted(&self.state.head.bag, &path, since)
-            && !is_renumbered(node)
-            && !has_changed(node, since, self.revisions_after(since))
-        {
-            return Ok(());
-        }
-        let name = if path.is_root() {
-            "the store"
+        let difference = if is_shifted(&self.state.head.bag, &path, since) || is_renumbered(node) {
+            Some(Difference::Place)
         } else {
-            path.as_str()
+            difference(node, since, self.revisions_after(since))
         };
-        Err(failed(format!(
-            "{name} has changed since revision {since}: read again"
-        )))
+        difference.map_or(Ok(()), |difference| Err(difference.refusal(&path, since)))
     }
 
     /// Returns the changes of all revisions after `revision`, up to head. `None`: some of the changes are no longer
@@ -132,6 +136,43 @@ impl Guards<'_> {
         let published = self.watches.after(revision)?;
         let unpublished = self.state.tickets.untold().map(|batch| &*batch.changes);
         Some(published.chain(unpublished.filter(move |changes| changes.meta.revision > revision)))
+    }
+}
+
+/// Checks the revision of one edit of a batch. A batch skips a refused edit, so it cannot be checked in advance.
+pub(super) fn check_in_batch(tree: &Tree, edit: &GuardedEdit) -> Result<(), Refusal> {
+    let path = edit.edit.path();
+    if let Some(Precondition::Revision(since)) = edit.precondition
+        && let Some(node) = tree.stored_node(&path.without_query())
+        && let Some(difference) = difference(node, since, None::<std::iter::Empty<_>>)
+    {
+        return Err(difference.refusal(path, since));
+    }
+    Ok(())
+}
+
+/// The reason why a revision precondition fails.
+#[derive(Clone, Copy)]
+enum Difference {
+    /// The bag node or a descendant has changed.
+    Content,
+    /// The path may have referred to another bag node.
+    Place,
+}
+
+impl Difference {
+    fn refusal(self, path: &Path<'_>, since: u64) -> Refusal {
+        let name = if path.is_root() {
+            "the store"
+        } else {
+            path.as_str()
+        };
+        failed(match self {
+            Self::Content => format!("{name} has changed since revision {since}: read again"),
+            Self::Place => format!(
+                "{name} may have been another bag node at revision {since}: read again, and pass the `revision` of that read"
+            ),
+        })
     }
 }
 
@@ -158,41 +199,47 @@ fn is_shifted(tree: &Tree, path: &Path<'_>, since: u64) -> bool {
     })
 }
 
-/// Whether anything at or below `top` has changed after a revision.
+/// Finds a change at or below `top` after a revision, or a move of an ancestor.
 ///
 /// Either the revisions of the bag nodes or the `later` changes can answer this. Both are read in lockstep until one of
 /// them ends, so the cost is proportional to the shorter sequence.
-fn has_changed<'a>(
+fn difference<'a>(
     top: BagNode<'_>,
     since: u64,
     later: Option<impl Iterator<Item = &'a Changes>>,
-) -> bool {
+) -> Option<Difference> {
     let is_newer = |node: BagNode<'_>| node.revision() > since;
     if is_newer(top) {
-        return true;
+        return Some(Difference::Content);
     }
     let mut below = top.stored_walk().map(|visited| is_newer(visited.node));
     let Some(later) = later else {
-        return below.any(|is_newer| is_newer);
+        return below
+            .any(|is_newer| is_newer)
+            .then_some(Difference::Content);
     };
     // If an ancestor of `top` was moved, the path may previously have referred to another bag node. A move updates the
     // revisions of the moved bag and its parent like any other change, so only the list of changes can reveal the move.
     let around = top.ancestors();
     let maybe_moved = around.filter(|bag| is_newer(*bag) && bag.parent().is_some_and(is_newer));
     let maybe_moved: Vec<_> = maybe_moved.map(|bag| bag.id()).collect();
-    let concerns = |change: &Change| match change.kind {
-        ChangeKind::Conflict => false,
-        ChangeKind::Move | ChangeKind::Rename if maybe_moved.contains(&change.id) => true,
-        _ if is_of_overlays(change) => false,
-        _ => (change.ancestors.iter().chain(&change.old_ancestors)).any(|bag| *bag == top.id()),
+    let of_change = |change: &Change| match change.kind {
+        ChangeKind::Conflict => None,
+        ChangeKind::Move | ChangeKind::Rename if maybe_moved.contains(&change.id) => {
+            Some(Difference::Place)
+        }
+        _ if is_of_overlays(change) => None,
+        _ => (change.ancestors.iter().chain(&change.old_ancestors))
+            .any(|bag| *bag == top.id())
+            .then_some(Difference::Content),
     };
     for change in later.flat_map(|changes| &changes.list) {
         match below.next() {
-            Some(true) => return true,
-            None if maybe_moved.is_empty() => return false,
-            _ if concerns(change) => return true,
+            Some(true) => return Some(Difference::Content),
+            None if maybe_moved.is_empty() => return None,
+            _ if let Some(difference) = of_change(change) => return Some(difference),
             _ => {}
         }
     }
-    false
+    None
 }

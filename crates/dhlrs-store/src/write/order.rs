@@ -19,6 +19,7 @@ use dhlrs_wire::{
 };
 
 use crate::durable::deadline::Deadline;
+use crate::write::guard::check_in_batch;
 use crate::write::notes::dotted_label;
 use crate::write::size_limit::Room;
 
@@ -144,6 +145,9 @@ impl Ordered {
         edit: &GuardedEdit,
         atomic: bool,
     ) -> Result<(Vec<Op>, bool), Refusal> {
+        if !atomic {
+            check_in_batch(bag, edit)?;
+        }
         match &edit.edit {
             // Each row of such a merge can be refused individually.
             Edit::Merge { path, branch } if !atomic && edit.precondition.is_none() => {
@@ -403,7 +407,7 @@ fn refusal(edit: &GuardedEdit, error: &EditError) -> Refusal {
         (RefusalKind::PreconditionFailed, Some(precondition)) => match precondition {
             Precondition::Missing => ": the node already exists".to_owned(),
             Precondition::Present => ": the node is missing".to_owned(),
-            Precondition::Revision(revision) => {
+            Precondition::Revision(revision) | Precondition::OwnRevision(revision) => {
                 format!(": the node has changed since revision {revision}, or is missing")
             }
         },

@@ -195,3 +195,58 @@ fn a_guarded_write_is_validated_once_and_uses_its_counter() {
     assert_eq!(send(&mut bench, 3, 4), second, "the change is still known");
     assert_eq!(bench.shown("a.n").as_deref(), Some("2"));
 }
+
+fn requiring(precondition: Precondition, mut edit: GuardedEdit) -> GuardedEdit {
+    edit.precondition = Some(precondition);
+    edit
+}
+
+#[test]
+fn the_revision_of_an_edit_covers_the_fields_of_its_record() {
+    for edit in [
+        set("o1", 0),
+        remove("o1"),
+        shift("o1", "o2"),
+        rename("o1", "o2"),
+    ] {
+        let mut bench = Bench::logged();
+        let read = bench.set("o1.pay.card", "old");
+        let changed = bench.set("o1.pay.card", "new");
+        let stale = requiring(Precondition::Revision(read), edit.clone());
+        let refusal = bench.write(vec![set("done", true), stale]).unwrap_err();
+        assert_eq!(refusal.kind(), RefusalKind::PreconditionFailed);
+        assert_eq!(bench.revision(), changed);
+
+        // The transaction's own edit of a field is no conflict.
+        let fresh = requiring(Precondition::Revision(changed), edit);
+        bench.write(vec![set("o1.pay.card", "own"), fresh]).unwrap();
+    }
+}
+
+#[test]
+fn a_batch_skips_only_the_edit_whose_record_has_changed() {
+    let mut bench = Bench::logged();
+    bench.set("o1.n", 1);
+    let read = Precondition::Revision(bench.set("o2.n", 1));
+    bench.set("o1.n", 2);
+    let edits = ["o1", "o2"].map(|record| requiring(read, remove(record)));
+    let mut batch = intent([0; 16], 0, edits.into());
+    batch.atomic = false;
+    bench.write_with(local(), batch, Vec::new());
+    assert!(bench.shown("o1.n").is_some());
+    assert!(bench.shown("o2.n").is_none());
+}
+
+#[test]
+fn a_busy_field_does_not_stop_the_removal_of_a_clean_up_but_a_new_child_does() {
+    let mut bench = Bench::logged();
+    let read = Precondition::OwnRevision(bench.set("o1.n", 1));
+    bench.set("o1.n", 2);
+    bench.write(vec![requiring(read, remove("o1"))]).unwrap();
+
+    let read = Precondition::OwnRevision(bench.set("o1.n", 1));
+    bench.set("o1.holder", 2);
+    bench
+        .write(vec![requiring(read, remove("o1"))])
+        .unwrap_err();
+}
