@@ -4,6 +4,7 @@ pub(crate) mod attachments;
 mod notes;
 pub(crate) mod record;
 pub(crate) mod table;
+mod tags;
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use tempfile::SpooledTempFile;
 
 use self::attachments::Attachments;
 use self::table::{Style, TableChanges, TableWriter};
+use self::tags::TagEscaper;
 use crate::error::{FileError, FileErrorKind};
 use crate::progress::Progress;
 use crate::stored::branch_row;
@@ -421,9 +423,11 @@ async fn document<W: Write + Send>(
         (None, Form::PlainJson { key }) => {
             let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
             let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone()).of(attributes);
+            let mut tags = TagEscaper::default();
             while let Some(row) = next(rows).await? {
-                bag.row(&row)?;
+                tags.row(row, |row| bag.row(row))?;
             }
+            tags.finish(|row| bag.row(row))?;
             Lost::OfDocument(bag.finish(attributes)?.1)
         }
         (None, Form::Xml { form, root }) => {

@@ -106,10 +106,6 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
 /// Returns the `kind` field for JSON output, and the hint, for an import warning.
 fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
     match kind {
-        DoubtKind::InvalidTag => (
-            "invalid_tag",
-            "correct the value, and import the file again with --replace",
-        ),
         DoubtKind::TitleLines => ("title_lines", "--header-line N specifies the header line"),
         DoubtKind::UnitsRow => (
             "units_row",

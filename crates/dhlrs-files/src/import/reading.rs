@@ -20,7 +20,7 @@ use super::splitter::Cutter;
 use super::table::Table;
 use super::{dotenv, properties, titles};
 use crate::export::ROOT_NAME;
-use crate::note::ambiguities::{Doubt, DoubtKind, Doubts};
+use crate::note::ambiguities::{DoubtKind, Doubts};
 
 /// A message from the reader to the writer.
 pub(super) enum Piece {
@@ -150,29 +150,15 @@ pub(super) fn read(
             let (document, top) = properties::read(&whole_text(text)?, doubts)?;
             cutter.cut(document.items(top, None)?)
         }
-        InputFormat::Jsonl => cut_json(cutter, JsonLines::new(text), key, doubts),
-        InputFormat::Json => cut_json(cutter, text, key, doubts),
+        InputFormat::Jsonl => cut_json(cutter, JsonLines::new(text), key),
+        InputFormat::Json => cut_json(cutter, text, key),
     }
 }
 
-fn cut_json(
-    cutter: Cutter<'_>,
-    text: impl Read,
-    key: Option<String>,
-    doubts: &mut Doubts,
-) -> Result<(), FormatError> {
-    let mut reader = PlainJsonReader::new(text, key)
-        .marking_lists()
-        .with_rules(RULES);
-    cutter.cut(reader.by_ref())?;
-    doubts
-        .0
-        .extend(reader.invalid_tags().map(|(first, others)| Doubt {
-            kind: DoubtKind::InvalidTag,
-            message: format!(
-                "an object with an invalid type tag is stored as an ordinary object: {first}"
-            ),
-            others: *others,
-        }));
-    Ok(())
+fn cut_json(cutter: Cutter<'_>, text: impl Read, key: Option<String>) -> Result<(), FormatError> {
+    cutter.cut(
+        PlainJsonReader::new(text, key)
+            .marking_lists()
+            .with_rules(RULES),
+    )
 }

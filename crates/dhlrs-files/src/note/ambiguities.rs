@@ -59,8 +59,6 @@ pub enum DoubtKind {
     DottedField,
     /// A new or changed cell begins with the apostrophe that an export puts before a formula.
     ApostropheKept,
-    /// An object has a type tag such as `$dec` with an invalid value, and was kept as an object.
-    InvalidTag,
     /// A name of a `.env` or `.properties` file has several values, and the last one was kept.
     RepeatedName,
     /// A value of a `.env` file has a `$` that was kept, and that other readers may expand.

@@ -1,15 +1,15 @@
 //! Imports and exports report data.
 
-use std::{fs, sync::mpsc};
+use std::{fs, io::Cursor, sync::mpsc};
 
-use dhlrs_bag::formats::FormatErrorKind;
+use dhlrs_bag::formats::{FormatErrorKind, content_from_json};
 use dhlrs_files::{
     ColumnType, DoubtKind, Export, FileErrorKind, FileNote, Import, OutputFormat,
     PlannedChangeKind, PlannedState,
 };
 use dhlrs_wire::RefusalKind;
 
-use crate::start;
+use crate::{imported, start};
 
 #[tokio::test]
 async fn a_dry_run_lists_the_changes_and_writes_nothing() {
@@ -70,4 +70,42 @@ async fn an_export_counts_its_losses_and_the_typed_format_has_none() {
     assert!(typed.write(Vec::new()).await.unwrap().losses.is_empty());
     let missing = Export::new(&store, "pump").open().await.unwrap_err();
     assert_eq!(missing.kind(), FileErrorKind::Missing);
+}
+
+#[tokio::test]
+async fn a_malformed_type_tag_is_refused_unless_it_has_a_sibling() {
+    let (_dir, _node, store) = start().await;
+    for member in [
+        r#""$dec":12.5"#,
+        r#""$dec":"1,5""#,
+        r#""$dt":null"#,
+        r#""$b64":true"#,
+    ] {
+        let alone = format!(r#"{{"a":{{{member}}}}}"#);
+        assert!(content_from_json(alone.as_bytes()).is_err(), "{alone}");
+        let import = Import::new(&store, "bag").read(Cursor::new(alone));
+        let error = import.await.unwrap_err().to_string();
+        assert!(error.contains(member.split('"').nth(1).unwrap()), "{error}");
+
+        let pair = format!(r#"{{"a":{{{member},"b":1}}}}"#);
+        content_from_json(pair.as_bytes()).unwrap();
+        assert_eq!(imported("a.json", &pair).await.unwrap().0, pair);
+    }
+}
+
+#[tokio::test]
+async fn a_stored_object_that_looks_like_a_malformed_tag_is_exported_and_imported() {
+    let (_dir, _node, store) = start().await;
+    for path in ["old.a.$dec", "old.b.$dec", "old.b.n", "old.c.$dt"] {
+        store.set(path, 5).await.unwrap();
+    }
+    let mut json = Vec::new();
+    Export::new(&store, "old").write(&mut json).await.unwrap();
+    let (copy, _) = imported("old.json", str::from_utf8(&json).unwrap())
+        .await
+        .unwrap();
+    assert_eq!(
+        copy,
+        r#"{"a":{"$$dec":5},"b":{"$dec":5,"n":5},"c":{"$$dt":5}}"#
+    );
 }

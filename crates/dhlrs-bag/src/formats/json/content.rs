@@ -35,8 +35,8 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
                 if rows.len() == GROWN_ROWS_MAX && rows.capacity() == GROWN_ROWS_MAX {
                     rows.reserve_exact(rows_max(json).saturating_sub(rows.len()));
                 }
+                join_typed(&mut rows, row.depth)?;
                 rows.push(row);
-                join_typed(&mut rows)?;
             }
             _ => {}
         }
@@ -44,6 +44,7 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
     if let Some(value) = scalar {
         return Ok(Content::Value(value));
     }
+    join_typed(&mut rows, 0)?;
     if let [only] = rows.as_slice()
         && let Some(value) = typed(only)?
     {
@@ -67,12 +68,13 @@ fn rows_max(json: &[u8]) -> usize {
     openings.count().min(BRANCH_NODES_MAX)
 }
 
-/// If the last two rows are a bag and the typed value in it, replaces them by one row with that value.
-fn join_typed(rows: &mut Vec<Row>) -> Result<(), FormatError> {
+/// If the last two rows are a bag and the typed value in it, replaces them by one row with that value. `next_depth` is
+/// the depth of the row that follows them.
+fn join_typed(rows: &mut Vec<Row>, next_depth: u16) -> Result<(), FormatError> {
     let [.., bag, inner] = rows.as_mut_slice() else {
         return Ok(());
     };
-    if bag.value.is_some() || inner.depth != bag.depth + 1 {
+    if bag.value.is_some() || inner.depth != bag.depth + 1 || next_depth > bag.depth {
         return Ok(());
     }
     if let Some(value) = typed(inner)? {
@@ -92,11 +94,19 @@ fn typed(row: &Row) -> Result<Option<Value>, FormatError> {
 ///
 /// # Errors
 ///
-/// Fails if the key specifies a type, but the string is not a valid value of that type.
+/// Fails if the key specifies a type, but the member is a scalar that does not spell a value of that type.
 #[doc(hidden)]
 pub fn typed_value(label: &str, member: &Value) -> Result<Option<Value>, FormatError> {
-    let Some(text) = member.as_text().filter(|_| TYPES.contains(&label)) else {
+    if !TYPES.contains(&label) || member.as_list().is_some() {
         return Ok(None);
+    }
+    let Some(text) = member.as_text() else {
+        return Err(FormatError::new(
+            FormatErrorKind::BadShape,
+            format!(
+                "{label} takes a string: write the value in quotes, or the key as ${label} if it is ordinary data"
+            ),
+        ));
     };
     let wrong = |why: String| {
         let text: String = text.chars().take(64).collect();

@@ -43,7 +43,6 @@ pub struct PlainJsonReader<R> {
     held: Held,
     // The keys that cannot be labels and have no row yet, by their labels.
     odd_keys: BTreeMap<Label, Value>,
-    invalid_tags: Option<(FormatError, u64)>,
 }
 
 /// The rules by which documents are stored.
@@ -136,7 +135,6 @@ impl<R: Read> PlainJsonReader<R> {
             rules: None,
             held: Held::Nothing,
             odd_keys: BTreeMap::new(),
-            invalid_tags: None,
         }
     }
 
@@ -155,12 +153,6 @@ impl<R: Read> PlainJsonReader<R> {
     pub fn with_rules(mut self, rules: DocumentRules) -> Self {
         self.rules = Some(rules);
         self
-    }
-
-    /// The first type tag that was kept as an object because of its value, and the number of further ones.
-    #[doc(hidden)]
-    pub const fn invalid_tags(&self) -> Option<&(FormatError, u64)> {
-        self.invalid_tags.as_ref()
     }
 
     // Skips duplicate detection, which needs an index of all labels. The tree being built already has such an index.
@@ -187,15 +179,16 @@ impl<R: Read> PlainJsonReader<R> {
             {
                 Held::Key(key)
             }
-            (Held::Key(key), TokenKind::Text) => Held::Member(key, scalar(&self.reader, token)?),
+            (
+                Held::Key(key),
+                TokenKind::Text | TokenKind::Number | TokenKind::Bool(_) | TokenKind::Null,
+            ) => Held::Member(key, scalar(&self.reader, token)?),
             (held, _) => {
-                if let (Held::Member(key, member), TokenKind::ObjectEnd) = (&held, token) {
-                    match (rules.typed_value)(key, member) {
-                        Ok(Some(value)) => return self.value(value),
-                        Ok(None) => {}
-                        Err(_) if let Some((_, others)) = &mut self.invalid_tags => *others += 1,
-                        Err(error) => self.invalid_tags = Some((self.reader.place(error), 0)),
-                    }
+                if let (Held::Member(key, member), TokenKind::ObjectEnd) = (&held, token)
+                    && let Some(value) = (rules.typed_value)(key, member)
+                        .map_err(|error| self.reader.place(error))?
+                {
+                    return self.value(value);
                 }
                 self.release(held)?;
                 if token != TokenKind::ObjectStart {
