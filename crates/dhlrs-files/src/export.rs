@@ -25,6 +25,7 @@ use self::attachments::Attachments;
 use self::table::{Style, TableChanges, TableWriter};
 use self::tags::TagEscaper;
 use crate::error::{FileError, FileErrorKind};
+use crate::expiry::ExpiryWriter;
 use crate::progress::Progress;
 use crate::stored::branch_row;
 
@@ -62,11 +63,11 @@ pub enum OutputFormat {
     /// JSON for other programs.
     #[default]
     Json,
-    /// JSON with types, attributes and resolvers. Importing it reproduces the tree.
+    /// JSON with types, attributes, resolvers and expiry times. Importing it reproduces the tree.
     TypedJson,
     /// XML for other programs, below a root element.
     Xml,
-    /// XML with types, attributes and resolvers.
+    /// XML with types, attributes, resolvers and expiry times.
     TypedXml,
     /// A table with a row for each child of the bag.
     Csv,
@@ -90,7 +91,7 @@ pub struct ExportReport {
     /// The number of field records omitted from the export of a whole replicated store. Field records are stored
     /// outside the tree. `Err`: the request for this number failed.
     pub records_left_out: Result<u64, dhlrs_node::Error>,
-    /// Notes on derived values, TTLs and conflicts that the export does not show.
+    /// Notes on derived values and conflicts that the export does not show.
     pub notes: Vec<Note>,
 }
 
@@ -194,19 +195,37 @@ impl Export {
             progress,
         } = self;
         let address = store.address().clone().at(path?);
+        let is_typed = matches!(
+            options.format,
+            OutputFormat::TypedJson | OutputFormat::TypedXml
+        );
+        let has_expiry = is_typed && options.at.is_none();
+        let timeout = options
+            .timeout
+            .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS));
+        // Deadlines belong to no revision. An entry may begin or end while the read starts, so they are listed twice.
+        let mut expiry = ExpiryWriter::default();
+        if has_expiry {
+            expiry.list(&store, address.path().clone(), timeout).await?;
+        }
         let read = store
             .read(address.path().clone())
             .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
             .view(View::Stored);
         let read = options.timeout.into_iter().fold(read, ReadBuilder::timeout);
         let mut rows = options.at.into_iter().fold(read, ReadBuilder::at).await?;
-        let top = rows.next().await?.ok_or_else(|| {
+        let mut top = rows.next().await?.ok_or_else(|| {
             FileError::new(
                 FileErrorKind::Missing,
                 format!("{address}: there is nothing"),
             )
         })?;
+        if has_expiry {
+            expiry.list(&store, top.name.parse()?, timeout).await?;
+            expiry.top(top.name.parse()?, &mut top.attributes);
+        }
         let rows = ExportedRows {
+            expiry,
             progress,
             attachments: top.attributes.get("blob").is_some().into(),
             files: options.attachments.clone().map(Attachments::new),
@@ -272,17 +291,6 @@ impl OpenExport {
                 .timeout
                 .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS));
             notes.extend(notes::conflicts(&self.store, &top, timeout).await);
-            // Only a typed export is expected to carry everything.
-            if matches!(
-                self.form,
-                Form::TypedJson
-                    | Form::Xml {
-                        form: XmlForm::Typed,
-                        ..
-                    }
-            ) {
-                notes.extend(notes::ttls(&self.store, &top, timeout).await);
-            }
         }
         let attachments_missing = match self.rows.files {
             Some(files) => {
@@ -356,6 +364,7 @@ enum Lost {
 
 #[derive(Debug)]
 struct ExportedRows {
+    expiry: ExpiryWriter,
     progress: Progress,
     rows: RowStream,
     /// The number of rows so far that refer to an attachment.
@@ -485,7 +494,8 @@ async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, FileError> {
     };
     rows.attachments += u64::from(row.attributes.get("blob").is_some());
     rows.progress.advance(1);
-    let row = branch_row(row)?;
+    let mut row = branch_row(row)?;
+    rows.expiry.row(&mut row)?;
     if let Some(files) = &mut rows.files {
         files.row(&row);
     }

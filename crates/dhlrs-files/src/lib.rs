@@ -38,6 +38,7 @@
 mod attached;
 mod backup;
 mod error;
+mod expiry;
 mod export;
 mod history;
 mod import;

@@ -59,9 +59,10 @@ pub enum FileNote {
     /// These sessions, locks, keep-alive entries and reaction states of rules belong to running processes, and are not
     /// restored.
     LeftAlone(Vec<Path<'static>>),
-    /// The store has too many deadlines to compare. Deadlines that the earlier state lacks are
-    /// kept.
-    DeadlinesKept,
+    /// This many entries of a typed file have expired, and were left out.
+    Expired(u64),
+    /// This many entries of a typed file were imported without their TTLs, because the store is replicated.
+    TtlsDropped(u64),
     /// These bag nodes had expired, and their TTL restarts.
     DeadlinesRenewed(Vec<Path<'static>>),
     /// The rules that depend on the branch cannot be determined, for this reason.
@@ -148,8 +149,15 @@ impl fmt::Display for FileNote {
                 counted(paths.len() as u64, "path"),
                 first_paths(paths, PATHS_SHOWN_MAX)
             ),
-            Self::DeadlinesKept => f.write_str(
-                "there are too many current deadlines to compare with those of the earlier state",
+            Self::Expired(count) => write!(
+                f,
+                "left out {} whose TTL has ended",
+                counted(*count, "bag node")
+            ),
+            Self::TtlsDropped(count) => write!(
+                f,
+                "a replicated store has no TTLs, so {} will not expire",
+                counted(*count, "bag node")
             ),
             Self::DeadlinesRenewed(paths) => write!(
                 f,

@@ -1,6 +1,6 @@
 //! Writes the difference between a branch and an earlier state of it.
 
-mod earlier;
+pub(crate) mod earlier;
 mod rules;
 mod target_state;
 
@@ -317,17 +317,10 @@ impl Restoring<'_> {
     }
 
     async fn expiring_paths(&mut self, only_held: bool) -> Result<Vec<Path<'static>>, FileError> {
-        match self
+        let paths = self
             .store
-            .expiring_paths(self.path.clone(), only_held, self.timeout)
-            .await
-        {
-            Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && !only_held => {
-                self.notes.add(FileNote::DeadlinesKept);
-                Ok(Vec::new())
-            }
-            paths => Ok(paths?),
-        }
+            .expiring_paths(self.path.clone(), only_held, self.timeout);
+        Ok(paths.await?.into_keys().collect())
     }
 
     /// Returns the position after the nearest of these siblings that still exists. `None` means the last position. The

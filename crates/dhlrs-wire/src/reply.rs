@@ -87,8 +87,13 @@ pub enum Reply {
     Admin(Box<AdminReply>),
     /// The remaining TTL in ms. `None`: the bag node does not expire.
     TimeToLive(Option<u64>),
-    /// The paths of the expiring bag nodes, one per line.
-    ExpiringPaths(String),
+    /// One page of the expiring bag nodes.
+    ExpiringPaths {
+        /// A line for each bag node: its expiry time in ms since 1970, a space, and its path.
+        lines: String,
+        /// The position of the next page. `None`: this page is the last.
+        next: Option<NodeId>,
+    },
     /// The forwards and publications that the request has acted on.
     Backlogs(#[serde(deserialize_with = "bounded_vec::<_, _, BACKLOGS_MAX>")] Vec<BacklogReport>),
     /// One attribution per requested event, in request order.

@@ -140,6 +140,8 @@ pub enum Request {
         path: Path<'static>,
         /// Whether to list only the deadlines that running processes renew.
         only_held: bool,
+        /// The `next` of the previous page. `None`: the first page.
+        after: Option<dhlrs_bag::NodeId>,
     },
     /// Shows the backlogs of a store's forwards and publications, or acts on their gaps.
     Backlogs {

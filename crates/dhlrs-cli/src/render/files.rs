@@ -74,10 +74,11 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
             "left_alone",
             "sessions, locks, keep-alive entries and the reaction state of rules are not restored, because running processes maintain them",
         ),
-        FileNote::DeadlinesKept => (
-            "deadlines_kept",
-            "a bag node keeps its current deadline, even if it had none in the restored state",
+        FileNote::Expired(_) => (
+            "expired",
+            "this machine's clock decides which entries have expired",
         ),
+        FileNote::TtlsDropped(_) => ("ttls_dropped", "an owned or a strong store keeps the TTLs"),
         FileNote::DeadlinesRenewed(_) => (
             "deadlines_renewed",
             "their TTL starts again now; `dhlrs expire` changes it",

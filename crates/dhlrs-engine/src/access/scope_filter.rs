@@ -95,7 +95,7 @@ impl Sight {
             | Reply::PrunedBlobs(_)
             | Reply::Searched(_)
             | Reply::TimeToLive(_)
-            | Reply::ExpiringPaths(_)
+            | Reply::ExpiringPaths { .. }
             | Reply::Session { .. }
             | Reply::Watching { .. } => {}
         }

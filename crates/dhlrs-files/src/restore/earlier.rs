@@ -151,7 +151,7 @@ pub(super) fn whole(top: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
         .chain(top.stored_walk().map(|visited| visited.node))
 }
 
-pub(super) fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     let now = UNIX_EPOCH.elapsed().unwrap_or_default();
     now.as_millis().try_into().unwrap_or(u64::MAX)
 }

@@ -4,6 +4,7 @@
 
 mod backups;
 mod batches;
+mod expiry;
 mod imports;
 mod lists;
 mod matching;

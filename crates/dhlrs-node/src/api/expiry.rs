@@ -1,7 +1,9 @@
 //! The TTL of bag nodes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use dhlrs_bag::Timestamp;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{Reply, Request, Ttl};
 
@@ -35,21 +37,36 @@ impl StoreHandle {
         }
     }
 
-    /// Returns the bag nodes with a deadline at, below and above a path. With `only_held`, returns only the locks and
-    /// kept entries.
+    /// Returns the bag nodes with a deadline at, below and above a path, with their expiry times. With `only_held`,
+    /// returns only the locks and kept entries.
     #[doc(hidden)]
     pub async fn expiring_paths(
         &self,
         path: Path<'static>,
         only_held: bool,
         timeout: Duration,
-    ) -> Result<Vec<Path<'static>>, Error> {
-        match self
-            .ask(Request::ExpiringPaths { path, only_held }, timeout)
-            .await?
-        {
-            Reply::ExpiringPaths(lines) => lines.lines().map(|line| Ok(line.parse()?)).collect(),
-            _ => Err(Error::unexpected()),
+    ) -> Result<BTreeMap<Path<'static>, Timestamp>, Error> {
+        let mut found = BTreeMap::new();
+        let mut after = None;
+        loop {
+            let path = path.clone();
+            let request = Request::ExpiringPaths {
+                path,
+                only_held,
+                after,
+            };
+            let Reply::ExpiringPaths { lines, next } = self.ask(request, timeout).await? else {
+                return Err(Error::unexpected());
+            };
+            for line in lines.lines() {
+                let (ms, path) = line.split_once(' ').ok_or_else(Error::unexpected)?;
+                let ms = ms.parse().map_err(|_| Error::unexpected())?;
+                found.insert(path.parse()?, Timestamp::from_ms(ms));
+            }
+            if next.is_none() {
+                return Ok(found);
+            }
+            after = next;
         }
     }
 }

@@ -1,7 +1,9 @@
 //! The scheduler of all expiry. It removes bag nodes that have expired by a deadline or an attribute, and answers TTL
 //! queries.
 
-use dhlrs_bag::{BagNode, Edit};
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Edit, NodeId};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Refusal, RefusalKind, Reply};
@@ -21,6 +23,8 @@ use crate::write::expiry::missing;
 const TICK_REMOVALS_MAX: usize = 512;
 /// The maximum number of stored expiry times that one tick checks.
 const TICK_DATES_MAX: usize = 2_048;
+/// The maximum number of deadlines that one page of a listing examines.
+const PAGE_DEADLINES_MAX: usize = 4_096;
 /// The longest time in ms for which a jump of the clock goes unnoticed while anything can expire.
 const CLOCK_CHECK_MS_MAX: u64 = 1_000;
 
@@ -187,50 +191,57 @@ pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>)
     ))
 }
 
-/// Lists the expiring paths in a branch. Costs `O(bag nodes of the branch)`.
-pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> Answer {
+/// Lists one page of the expiring bag nodes at, below and above `top`, in the order of their ids.
+pub(super) fn expiring_paths(
+    head: &Head,
+    top: &Path<'_>,
+    only_held: bool,
+    after: Option<NodeId>,
+) -> Reply {
+    let mut lines = String::new();
     let Some(top) = head
         .bag
         .stored_node(top)
         .filter(|_| head.deadlines.was_used)
     else {
-        return Ok(Reply::ExpiringPaths(String::new()));
+        return Reply::ExpiringPaths { lines, next: None };
     };
-    let nodes = top
-        .ancestors()
-        .chain([top])
-        .chain(candidates_below(head, top));
-    let counts = |id| {
-        head.deadlines
-            .get(id)
-            .is_some_and(|(_, deadline)| deadline.ttl.is_held || !only_held)
+    let is_above = |bag: BagNode<'_>, node: BagNode<'_>| {
+        node.ancestors().any(|around| around.id() == bag.id())
     };
-    let mut lines = String::new();
-    for path in nodes
-        .filter(|node| counts(node.id()))
-        .map(|node| node.path())
-    {
-        lines.extend([path.as_str(), "\n"]);
-        if lines.len() > MESSAGE_BYTES_MAX / 2 {
-            return Err(Refusal::new(
-                RefusalKind::TooLarge,
-                "the branch has too many deadlines to list: choose a smaller branch",
-            ));
+    for (count, id) in (1..).zip(candidates(head, top, after)) {
+        if let Some((_, deadline)) = head.deadlines.get(id)
+            && (deadline.ttl.is_held || !only_held)
+            && let Some(node) = head.bag.node_by_id(id)
+            && (id == top.id() || is_above(top, node) || is_above(node, top))
+        {
+            lines.push_str(&format!("{} {}\n", deadline.wall_ms, node.path()));
+        }
+        if count == PAGE_DEADLINES_MAX || lines.len() > MESSAGE_BYTES_MAX / 2 {
+            return Reply::ExpiringPaths {
+                lines,
+                next: Some(id),
+            };
         }
     }
-    Ok(Reply::ExpiringPaths(lines))
+    Reply::ExpiringPaths { lines, next: None }
 }
 
-/// Returns the bag nodes below `top` that may have a deadline, in any order. The cost is linear in the size of the
-/// branch or the number of deadlines, whichever is smaller.
-fn candidates_below<'a>(
+/// Returns the bag nodes that may have a deadline, in the order of their ids: those of a small branch and its
+/// ancestors, or else all that have one.
+fn candidates<'a>(
     head: &'a Head,
     top: BagNode<'a>,
-) -> Box<dyn Iterator<Item = BagNode<'a>> + 'a> {
-    let ids = head.deadlines.ids();
-    if top.stored_walk().nth(ids.len()).is_none() {
-        return Box::new(top.stored_walk().map(|visited| visited.node));
+    after: Option<NodeId>,
+) -> Box<dyn Iterator<Item = NodeId> + 'a> {
+    if top.stored_walk().nth(PAGE_DEADLINES_MAX).is_some() {
+        return Box::new(head.deadlines.ids_after(after));
     }
-    let nodes = ids.filter_map(|id| head.bag.node_by_id(id));
-    Box::new(nodes.filter(move |node| node.ancestors().any(|around| around.id() == top.id())))
+    let below = top.stored_walk().map(|visited| visited.node);
+    let ids = top
+        .ancestors()
+        .chain([top])
+        .chain(below)
+        .map(|node| node.id());
+    Box::new(BTreeSet::from_iter(ids.filter(|id| Some(*id) > after)).into_iter())
 }

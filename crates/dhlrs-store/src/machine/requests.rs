@@ -94,15 +94,32 @@ impl Store {
             Request::IsResolved { path } => out.push(answer(
                 self.resolving().is_resolved(&path).map(Reply::IsResolved),
             )),
+            // A store whose disk has failed must still be exported.
+            Request::ExpiringPaths {
+                path,
+                only_held,
+                after,
+            } if !state.is_open() => {
+                out.push(answer(Ok(expiring_paths(
+                    &state.head,
+                    &path,
+                    only_held,
+                    after,
+                ))));
+            }
             // Only head has deadlines, so these answers wait for its commit group.
             Request::TimeToLive { .. } | Request::ExpiringPaths { .. }
                 if !state.takes_more(id, out) => {}
             Request::TimeToLive { path } => state
                 .tickets
                 .answer(id, time_to_live(&state.head, &self.kind, now, &path)),
-            Request::ExpiringPaths { path, only_held } => state
+            Request::ExpiringPaths {
+                path,
+                only_held,
+                after,
+            } => state
                 .tickets
-                .answer(id, expiring_paths(&state.head, &path, only_held)),
+                .answer(id, Ok(expiring_paths(&state.head, &path, only_held, after))),
             Request::Watch(watch) => {
                 serving
                     .watches

@@ -85,6 +85,12 @@ impl Deadlines {
         self.schedule.iter().map(|(id, _)| id)
     }
 
+    /// Like [`ids`](Self::ids), from the first id above `after`.
+    pub(crate) fn ids_after(&self, after: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+        let start = after.map_or(Unbounded, Excluded);
+        self.schedule.entries_from(start).map(|(id, _)| id)
+    }
+
     /// Records the time of an input. A clock jump starts a check of the stored expiry times.
     pub(crate) fn note_time(&mut self, now: Time) {
         self.now = now;

@@ -308,18 +308,20 @@ fn a_branch_lists_the_same_deadlines_whether_it_is_small_or_large() {
                 request: Request::ExpiringPaths {
                     path: path(top),
                     only_held: false,
+                    after: None,
                 },
             };
             let mut outputs = Vec::new();
             bench.store.step(bench.now, input, Turn::Ends, &mut outputs);
             let listed = outputs.iter().find_map(|output| match output {
                 Output::Answer {
-                    result: Ok(Reply::ExpiringPaths(lines)),
+                    result: Ok(Reply::ExpiringPaths { lines, .. }),
                     ..
                 } => Some(lines),
                 _ => None,
             });
-            let mut listed = Vec::from_iter(listed.unwrap().lines());
+            let lines = listed.unwrap().lines();
+            let mut listed = Vec::from_iter(lines.map(|line| line.split_once(' ').unwrap().1));
             listed.sort_unstable();
             assert_eq!(listed, wanted);
         }

@@ -209,6 +209,7 @@ fn reads(top: &str) -> [R; 12] {
         R::ExpiringPaths {
             path: path(top),
             only_held: false,
+            after: None,
         },
     ]
 }
