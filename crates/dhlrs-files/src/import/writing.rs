@@ -16,6 +16,7 @@ use super::reading::{Piece, read};
 use super::report::{Findings, ImportReport};
 use super::{Import, ImportOptions};
 use crate::error::{FileError, FileErrorKind};
+use crate::expiry::ExpiryReader;
 use crate::export::root_name;
 use crate::note::ambiguities::Doubts;
 use crate::note::counted;
@@ -46,6 +47,7 @@ pub(super) async fn import(
         store,
         report: ImportReport::default(),
         findings: Findings::default(),
+        expiry: ExpiryReader::default(),
         form: None,
         aligner: None,
     };
@@ -107,8 +109,18 @@ pub(super) async fn import(
         if options.replace && writer.report.skipped.nodes > 0 {
             return Err(writer.report.nothing_replaced());
         }
+        if options.if_missing {
+            writer
+                .expiry
+                .keep_only_missing(&writer.store, &writer.path, options.timeout)
+                .await?;
+        }
         writer.compare(&held, &mut notes).await?;
+        if !options.dry_run {
+            writer.expiry.write(&writer.store, options.timeout).await?;
+        }
     }
+    writer.expiry.notes().for_each(|note| notes.add(note));
     writer.report.notes = notes.all;
     Ok(writer.report)
 }
@@ -141,6 +153,7 @@ pub(super) struct Writer<'a> {
     pub(super) path: Path<'static>,
     pub(super) report: ImportReport,
     findings: Findings,
+    expiry: ExpiryReader,
     /// `None`: the file has its own labels and attributes.
     pub(super) form: Option<PlainForm>,
     /// `None`: no part of a plain file has been written.
@@ -151,17 +164,24 @@ impl Writer<'_> {
     async fn piece(&mut self, piece: Piece) -> Result<(), FileError> {
         match piece {
             Piece::Form(form) => self.form = Some(form),
-            Piece::Batch(batch) => self.content(batch.rows, Part::Batch(batch)).await?,
+            Piece::Batch(batch) => {
+                let batch = self.expiry.batch(&self.path, batch)?;
+                self.content(batch.rows, Part::Batch(batch)).await?;
+            }
             Piece::Value(value) => self.content(1, Part::Value(value)).await?,
             Piece::Attributes(mut attributes) => {
                 // The position of an item belongs to its list.
                 attributes.remove(marks::POSITION);
+                self.expiry.top(&self.path, &mut attributes);
                 self.attributes(attributes).await?;
             }
             Piece::Skipped(skipped) => self.report.skipped.add(skipped),
             Piece::Notes(notes) => self.report.xml = notes,
             Piece::Misdeclared(encoding) => self.findings.misdeclared = Some(encoding),
             Piece::Doubts(doubts) => self.findings.doubts = doubts,
+        }
+        if self.held.is_none() {
+            self.expiry.write(&self.store, self.options.timeout).await?;
         }
         Ok(())
     }
