@@ -63,14 +63,6 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             ),
             "",
         ),
-        Op::SetIfRevision => {
-            let revision =
-                values(&run(server, &["get", at], "")?.stdout)[0]["revision"].to_string();
-            ask(
-                &["set", at, "-", "--type=json", "--if-rev", &revision],
-                &value,
-            )
-        }
         Op::Import => ask(&["import", at, "-"], &value),
         Op::Export => ask(&["export", at, "--typed"], ""),
         Op::Sync => ask(&["sync", &format!("//{store}")], ""),

@@ -105,15 +105,6 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             }
             set.outcome().await.map(written)
         }
-        Op::SetIfRevision => {
-            let revision = store.read(path).await?.revision();
-            store
-                .set_from(path, value)
-                .if_revision(revision)
-                .outcome()
-                .await
-                .map(written)
-        }
         Op::Import => {
             let report = Import::new(store, path)
                 .read(Cursor::new(value.to_string()))

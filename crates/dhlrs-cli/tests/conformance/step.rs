@@ -53,7 +53,6 @@ pub(crate) enum Op {
     HoursLeft,
     SetDecimal,
     SetValue,
-    SetIfRevision,
     Import,
     Export,
     Sync,

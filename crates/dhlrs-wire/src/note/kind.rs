@@ -88,8 +88,6 @@ kinds! {
     DerivedLeftOut "derived_left_out" "read that path directly to get its current value",
     /// The pattern of a watch ends in `*`, so it misses the changes inside records.
     FieldsUnwatched "fields_unwatched" "end the pattern in `**`",
-    /// An export leaves out TTLs.
-    TtlLeftOut "ttl_left_out" "use a backup to preserve TTLs",
     /// An export shows one side of a conflict.
     OpenConflicts "open_conflicts" "`conflicts` lists the other values",
     /// The replicas are in sync, but no peer has some files of this node.
