@@ -12,7 +12,17 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-Call = Literal["put", "get", "lock"]
+Call = Literal[
+    "put",
+    "get",
+    "lock",
+    "put record",
+    "update record",
+    "patch record",
+    "get record",
+    "one move",
+    "two moves",
+]
 
 KEYS = 100
 SILENCE_S_MAX = 30

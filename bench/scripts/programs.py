@@ -6,13 +6,15 @@ the servers' processors, for one call.
 """
 
 import argparse
+import json
 import sys
 from contextlib import ExitStack
 from typing import NamedTuple
 
+from documents import first_documents
 from load import KEYS, Call, Run, run
 from processes import disk_folder
-from servers import Servers, start_dhlrs, start_etcd
+from servers import Servers, fetch, start_dhlrs, start_etcd
 
 # The part of the earlier speed that each row must reach.
 RATIO_MIN = 0.95
@@ -29,6 +31,16 @@ class Row(NamedTuple):
 
 ROWS = [Row("put", 1, 1), Row("put", 64, 1.5), Row("get", 1, 1), Row("get", 64, 2)]
 HANDOVER = Row("lock", 50, 1)
+# etcd has no documents.
+DOCUMENT_ROWS = [
+    Row("put record", 1, 0),
+    Row("put record", 64, 0),
+    Row("update record", 64, 0),
+    Row("patch record", 64, 0),
+    Row("get record", 64, 0),
+    Row("one move", 1, 0),
+    Row("two moves", 1, 0),
+]
 
 
 class Speed(NamedTuple):
@@ -77,6 +89,22 @@ def compare(sides: list[Servers], row: Row, options: argparse.Namespace) -> bool
     return ratio >= aim
 
 
+def compare_moves(own: Servers, options: argparse.Namespace) -> bool:
+    """Whether two moves in one transaction cost no more than two single moves."""
+    rounds = []
+    for _ in range(options.rounds):
+        together = measure(own, Row("two moves", 1, 0), options.seconds).server_us
+        apart = 2 * measure(own, Row("one move", 1, 0), options.seconds).server_us
+        rounds.append((apart / together, together, apart))
+    ratio, together, apart = sorted(rounds)[(len(rounds) - 1) // 2]
+    verdict = "met" if ratio >= RATIO_MIN else "MISSED"
+    print(
+        f"two moves in one transaction {together:5.0f} µs  beside two single moves"
+        f" {apart:5.0f} µs {ratio:6.2f} x, aim {RATIO_MIN} {verdict}"
+    )
+    return ratio >= RATIO_MIN
+
+
 def main(stack: ExitStack) -> bool:
     """Whether no row is slower than with the earlier program."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -102,6 +130,12 @@ def main(stack: ExitStack) -> bool:
         # This writes each key.
         measure(side, Row("put", KEYS, 0), options.seconds)
     verdicts = [compare([own, other], row, options) for row in rows]
+    if not is_cluster:
+        for side in (own, other):
+            for url, document in first_documents().items():
+                fetch(side.ports[0], "PUT", url, json.dumps(document))
+        verdicts += [compare([own, other], row, options) for row in DOCUMENT_ROWS]
+        verdicts.append(compare_moves(own, options))
     return all(verdicts) or not options.earlier
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from http.client import HTTPConnection
 from pathlib import Path
 
+from documents import DocumentConnection
 from load import Call, Connection, EtcdConnection, HttpConnection
 from processes import free_port, spawn
 from waiters import TTL_S, EtcdWaiter, HttpWaiter
@@ -60,7 +61,9 @@ def start_dhlrs(
     def connect(clients: list[int], call: Call) -> list[Connection]:
         if call == "lock":
             return [HttpWaiter(port, store) for port in clients]
-        return [HttpConnection(port, call, f"{store}/m") for port in clients]
+        if call in ("put", "get"):
+            return [HttpConnection(port, call, f"{store}/m") for port in clients]
+        return [DocumentConnection(port, call, n) for n, port in enumerate(clients)]
 
     return Servers([node.pid for node in nodes], ports, leads, connect)
 

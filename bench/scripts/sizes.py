@@ -4,20 +4,36 @@
 import also fills the window of changes, so the second one shows the memory of each further record. Memory is the resident
 size, without that of the empty server, after a `/status` and any compaction. The peak is the highest size during imports,
 compactions and the restart. Times are processor time, for the records of both imports.
+
+With `--earlier`, it compares each figure with that of an earlier program, and fails if one has grown.
 """
 
 import argparse
 import json
 import subprocess
+import sys
 import time
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
 from processes import disk_folder, free_port, memory_mb, spawn, start_redis
 
-KINDS = ("owned", "indexed", "strong", "replicated", "rooted", "Redis")
+KINDS = ("owned", "lists", "indexed", "strong", "replicated", "rooted", "Redis")
 IDLE_S = 0.5
 IDLE_SHARE_MAX = 0.02
+# The earlier figure, divided by the present one, must reach this ratio.
+RATIO_MIN = 0.9
+# The name and the decimal places of each figure of `measure`.
+FIGURES = [
+    ("empty, MB", 0),
+    ("bytes for each record", 0),
+    ("for each further one", 0),
+    ("after a restart", 0),
+    ("at the peak", 0),
+    ("on disk", 0),
+    ("restart, s", 2),
+    ("removal, s", 2),
+]
 
 
 def record(number: int) -> dict[str, object]:
@@ -36,6 +52,11 @@ def record(number: int) -> dict[str, object]:
     }
 
 
+def record_with_list(number: int) -> dict[str, object]:
+    lines = [{"item": f"Item {number + n}", "count": n + 1} for n in range(3)]
+    return record(number) | {"lines": lines}
+
+
 def run(*command: str, text: str = "") -> None:
     subprocess.run(
         command, input=text, text=True, check=True, stdout=subprocess.DEVNULL
@@ -43,7 +64,10 @@ def run(*command: str, text: str = "") -> None:
 
 
 class Node:
-    """A node with the store `shop`. An indexed one is owned, and has an index of one number. A rooted one has a root key."""
+    """A node with the store `shop`. An indexed one is owned, and has an index of one number. A rooted one has a root key.
+
+    The kind `lists` is owned, and each of its records also has a list of three items.
+    """
 
     def __init__(self, stack: ExitStack, program: str, kind: str) -> None:
         self.stack, self.folder = stack, disk_folder(stack, program)
@@ -51,10 +75,12 @@ class Node:
         address = f"127.0.0.1:{free_port()}"
         self.http_port = free_port()
         self.compacts = kind == "rooted"
+        self.record = record_with_list if kind == "lists" else record
         self.mark = self.awaited_mark = 0
         run(program, "key", f"--identity={self.folder}/root")
         options = {
             "owned": ["--store=shop"],
+            "lists": ["--store=shop"],
             "indexed": ["--store=shop", "--index=shop/orders.*:total"],
             "strong": ["--cluster=shop", "--size=1", f"--peer={address}"],
             "replicated": ["--store=shop=replicated"],
@@ -84,7 +110,7 @@ class Node:
     def load(self, numbers: range) -> None:
         file = self.folder / "records.json"
         file.write_text(
-            json.dumps({f"o{number}": record(number) for number in numbers})
+            json.dumps({f"o{number}": self.record(number) for number in numbers})
         )
         run(*self.client, "import", "//shop/orders", str(file))
         self.awaited_mark = self.mark + self.compacts
@@ -157,7 +183,7 @@ def peak_bytes(server: Node | Redis) -> float:
     return memory_mb(server.pid, "VmHWM") * 1_024_000
 
 
-def measure(server: Node | Redis, records: int) -> list[str]:
+def measure(server: Node | Redis, records: int) -> list[float]:
     empty = idle_bytes(server)
     server.load(range(records))
     first = idle_bytes(server)
@@ -175,8 +201,14 @@ def measure(server: Node | Redis, records: int) -> list[str]:
     removal_s = settle(server.pid) - before_s
     of_both = [restarted - empty, peak - empty, disk]
     sizes = [first - empty, second - first, *(size / 2 for size in of_both)]
-    each = [f"{size / records:,.0f}" for size in sizes]
-    return [f"{empty / 1e6:.0f}", *each, f"{restart_s:.2f}", f"{removal_s:.2f}"]
+    return [empty / 1e6, *(size / records for size in sizes), restart_s, removal_s]
+
+
+def figures_of(program: str, kind: str, records: int) -> list[float]:
+    with ExitStack() as stack:
+        if kind == "Redis":
+            return measure(Redis(stack, program), records)
+        return measure(Node(stack, program, kind), records)
 
 
 def compare(program: str, kinds: list[str], records: int) -> None:
@@ -186,11 +218,32 @@ def compare(program: str, kinds: list[str], records: int) -> None:
     )
     print("|---" * 9 + "|")
     for kind in kinds:
-        with ExitStack() as stack:
-            server = (
-                Redis(stack, program) if kind == "Redis" else Node(stack, program, kind)
+        figures = zip(figures_of(program, kind, records), FIGURES, strict=True)
+        cells = (f"{figure:,.{places}f}" for figure, (_, places) in figures)
+        print(f"| {kind} | {' | '.join(cells)} |", flush=True)
+
+
+def beside(program: str, earlier: str, kinds: list[str], records: int) -> bool:
+    """Whether no figure has grown. Times are noisy, so a kind that misses gets a second turn, and the best one counts."""
+    is_met = True
+    for kind in (kind for kind in kinds if kind != "Redis"):
+        own = other = [float("inf")] * len(FIGURES)
+        for _ in range(2):
+            own = list(map(min, own, figures_of(program, kind, records)))
+            other = list(map(min, other, figures_of(earlier, kind, records)))
+            pairs = zip(own, other, strict=True)
+            ratios = [then / now if now > 0 else 1 for now, then in pairs]
+            if min(ratios) >= RATIO_MIN:
+                break
+        is_met &= min(ratios) >= RATIO_MIN
+        for at, (name, places) in enumerate(FIGURES):
+            verdict = "met" if ratios[at] >= RATIO_MIN else "MISSED"
+            print(
+                f"{kind + ', ' + name:34} {own[at]:8,.{places}f}  beside {other[at]:8,.{places}f}"
+                f" {ratios[at]:6.2f} x, aim {RATIO_MIN} {verdict}",
+                flush=True,
             )
-            print(f"| {kind} | {' | '.join(measure(server, records))} |", flush=True)
+    return is_met
 
 
 if __name__ == "__main__":
@@ -198,5 +251,9 @@ if __name__ == "__main__":
     parser.add_argument("program")
     parser.add_argument("--records", type=int, default=100_000, help="of each import")
     parser.add_argument("--stores", nargs="+", choices=KINDS, default=KINDS)
-    arguments = parser.parse_args()
-    compare(arguments.program, arguments.stores, arguments.records)
+    parser.add_argument("--earlier", metavar="PROGRAM", help="takes the place of Redis")
+    given = parser.parse_args()
+    if not given.earlier:
+        compare(given.program, given.stores, given.records)
+    elif not beside(given.program, given.earlier, given.stores, given.records):
+        sys.exit(1)

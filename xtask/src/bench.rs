@@ -40,7 +40,7 @@ const SCRIPTS: [&str; 9] = [
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag`, `cluster`, `http` and `link`
+    /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag`, `cluster`, `http`, `link` and `sizes`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
     /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, growth, http, link, mirrors, query, rules or sizes
@@ -61,7 +61,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if options.beside.is_some() && !beside::NAMES.contains(&options.name.as_str()) {
         return Err(XtaskError::new(
-            "--beside is for `bag`, `cluster`, `http` and `link`",
+            "--beside is for `bag`, `cluster`, `http`, `link` and `sizes`",
         ));
     }
     if options.name == BUILD {

@@ -1,4 +1,4 @@
-//! The program over HTTP, beside etcd or beside the program of a commit. Only the programs are built.
+//! The program from outside, beside etcd or beside the program of a commit. Only the programs are built.
 
 use std::env::consts::EXE_SUFFIX;
 use std::path::PathBuf;
@@ -11,7 +11,9 @@ use crate::workspace::succeed;
 use crate::{Workspace, XtaskError};
 
 /// The benchmarks for which `--beside` compares programs.
-pub(super) const NAMES: [&str; 2] = ["cluster", "http"];
+pub(super) const NAMES: [&str; 3] = ["cluster", "http", SIZES];
+/// The benchmark that has a script of its own.
+const SIZES: &str = "sizes";
 /// The argument of `cluster` that leaves out the rows from Rust.
 pub(super) const ALONE: &str = "--http";
 /// The option of `cluster` that concerns only the rows from Rust.
@@ -19,14 +21,23 @@ const KEYS: &str = "--keys";
 
 /// `true` if it ran to its end, and no row is slower than at the commit.
 pub(super) fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError> {
-    let arguments = Vec::from_iter(options.arguments.iter().filter(|own| *own != ALONE));
+    let program = build_with(workspace, PROFILE, &[])?;
+    let scripts = workspace.root().join("bench/scripts");
     let mut python = Command::new("python3");
-    python
-        .arg("-B")
-        .arg(workspace.root().join("bench/scripts/programs.py"))
-        .arg(build_with(workspace, PROFILE, &[])?)
-        .arg(&options.name)
-        .args(arguments.chunks(2).filter(|pair| pair[0] != KEYS).flatten());
+    python.arg("-B");
+    if options.name == SIZES {
+        python
+            .arg(scripts.join("sizes.py"))
+            .arg(program)
+            .args(&options.arguments);
+    } else {
+        let arguments = Vec::from_iter(options.arguments.iter().filter(|own| *own != ALONE));
+        python
+            .arg(scripts.join("programs.py"))
+            .arg(program)
+            .arg(&options.name)
+            .args(arguments.chunks(2).filter(|pair| pair[0] != KEYS).flatten());
+    }
     if let Some(commit) = &options.beside {
         python.arg("--earlier").arg(program_of(workspace, commit)?);
     }
