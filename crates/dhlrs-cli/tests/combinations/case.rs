@@ -41,6 +41,18 @@ pub(crate) struct Case {
 }
 
 impl Case {
+    /// A case whose nodes have only the store.
+    pub(crate) const fn plain(store: Store, seed: u64) -> Self {
+        Self {
+            way_in: WayIn::Rust,
+            store,
+            content: Content::Value,
+            event: Event::None,
+            way_out: WayOut::Read,
+            seed,
+        }
+    }
+
     /// All combinations, also the impossible ones.
     pub(crate) fn all(seed: u64) -> Vec<Self> {
         let mut cases = Vec::new();

@@ -127,6 +127,16 @@ impl Client {
         words: &[&str],
         input: &str,
     ) -> Result<Outcome> {
+        Ok(self.output(doors, words, input).await?.0)
+    }
+
+    /// Like [`command`](Self::command), with the standard output.
+    pub(crate) async fn output(
+        &self,
+        doors: &Doors,
+        words: &[&str],
+        input: &str,
+    ) -> Result<(Outcome, String)> {
         let file = self.file("input");
         std::fs::write(&file, input)?;
         write_admin_key(&self.file("identity"))?;
@@ -145,8 +155,8 @@ impl Client {
             .await?;
         let message = String::from_utf8(output.stderr)?;
         match output.status.code() {
-            Some(0) => Ok(Outcome::Applied),
-            Some(1..=3) => Ok(Outcome::Refused(message)),
+            Some(0) => Ok((Outcome::Applied, String::from_utf8(output.stdout)?)),
+            Some(1..=3) => Ok((Outcome::Refused(message), String::new())),
             _ => Err(format!("{words:?}: {}: {message:.300}", output.status).into()),
         }
     }
@@ -176,8 +186,21 @@ impl Doors {
         headers: &str,
         body: &str,
     ) -> Result<Outcome> {
+        Ok(self.answer(method, url, headers, body).await?.0)
+    }
+
+    /// Like [`request`](Self::request), with the body of the answer.
+    pub(crate) async fn answer(
+        &self,
+        method: &str,
+        url: &str,
+        headers: &str,
+        body: &str,
+    ) -> Result<(Outcome, String)> {
+        // HTTP/1.0 has no chunks.
+        let version = if method == "GET" { "1.0" } else { "1.1" };
         let request = format!(
-            "{method} {url} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            "{method} {url} HTTP/{version}\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
             body.len()
         );
         let mut may_be_applied = false;
@@ -191,15 +214,17 @@ impl Doors {
             );
             let answer = String::from_utf8(answer)?;
             let (head, body) = answer.split_once("\r\n\r\n").ok_or("no HTTP answer")?;
-            match head.split(' ').nth(1).unwrap() {
-                "200" | "201" => Ok(Outcome::Applied),
-                "412" if may_be_applied => Ok(Outcome::Applied),
-                "400" | "409" | "413" => Ok(Outcome::Refused(body.to_owned())),
+            let outcome = match head.split(' ').nth(1).unwrap() {
+                "200" | "201" => Outcome::Applied,
+                "412" if may_be_applied => Outcome::Applied,
+                "412" if !headers.contains("If-Match") => Outcome::Refused(body.to_owned()),
+                "400" | "404" | "409" | "413" => Outcome::Refused(body.to_owned()),
                 status => {
                     may_be_applied |= status == "504";
-                    Err(format!("status {status}: {body}").into())
+                    return Err(format!("status {status}: {body}").into());
                 }
-            }
+            };
+            Ok((outcome, body.to_owned()))
         })
         .await
     }

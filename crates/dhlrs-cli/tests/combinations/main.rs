@@ -2,7 +2,7 @@
 //!
 //! A [`case::Case`] takes one entry from each of five rows: `way_in`, `store`, `content`, `event` and `way_out`. After each
 //! write, the store and the read interface must match the plain tree in `model`. For a new feature, add an entry to its row, and
-//! add any unsupported pairs to `case::OBSTACLES`.
+//! add any unsupported pairs to `case::OBSTACLES`. `law` and `saves` use the same nodes and clients for documents.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 /// Declares the entries of a row, and lists them in `ALL`.
@@ -23,6 +23,7 @@ mod case;
 mod client;
 mod content;
 mod event;
+mod law;
 #[cfg(all(target_os = "linux", feature = "redis"))]
 mod limits;
 mod lists;
@@ -31,6 +32,7 @@ mod pairs;
 #[cfg(feature = "_planted-faults")]
 mod planted_faults;
 mod run;
+mod saves;
 mod store;
 mod waiting;
 mod way_in;
