@@ -104,7 +104,15 @@ async fn print(
                 None if !asks_attributes => bag_json(&mut rows, &top).await??,
                 _ => format!(r#"{{"$branch":{}}}"#, top.children),
             };
-            out.line(&view.json(&bag))?;
+            // `--if-rev` must accept `changed`. It also checks the bags in which a position is counted.
+            let has_read_all = top.name == address.path().without_query().as_str()
+                && (!asks_attributes || top.children == 0);
+            let changed = if has_read_all {
+                rows.changed()
+            } else {
+                view.revision.number
+            };
+            out.line(&NodeView { changed, ..view }.json(&bag))?;
         }
     }
     Ok(Exit::Done)

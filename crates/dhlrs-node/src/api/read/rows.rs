@@ -30,6 +30,8 @@ pub struct RowStream {
     handle: StoreHandle,
     timeout: Duration,
     revision: Revision,
+    /// The newest revision among the rows that have arrived.
+    changed: u64,
     pub(super) notes: Vec<Note>,
     rows: vec::IntoIter<ReadRow>,
     /// `None`: the last page has arrived, or the read has failed.
@@ -49,6 +51,7 @@ impl RowStream {
             handle,
             timeout,
             revision: first.revision,
+            changed: 0,
             notes: Vec::new(),
             rows: Vec::new().into_iter(),
             next: None,
@@ -61,6 +64,13 @@ impl RowStream {
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
+    }
+
+    /// Returns the newest revision in which a row has changed. The result is final once the last row has been read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn changed(&self) -> u64 {
+        self.changed
     }
 
     /// Notes on values that the read does not show, such as those that are not resolved yet.
@@ -135,6 +145,10 @@ impl RowStream {
     }
 
     fn turn_to(&mut self, page: Page) {
+        self.changed = page
+            .rows
+            .iter()
+            .fold(self.changed, |newest, row| newest.max(row.revision));
         self.rows = page.rows.into_iter();
         self.next = page.next.map(|cursor| {
             let (handle, timeout) = (self.handle.clone(), self.timeout);
