@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use dhlrs_bag::document::Action;
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Bag, Branch, Edit, GuardedEdit, Position, Precondition, Value};
+use dhlrs_bag::{Bag, BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Value};
 use dhlrs_path::{Path, Step};
 
 use crate::Context;
@@ -72,15 +72,41 @@ pub fn plan<'a>(
     planner.plan.edits.reserve_exact(steps.len());
     for (index, step) in steps.iter().enumerate() {
         planner.step = index;
-        match planner.step(step).map_err(|error| PlanError {
-            step: index,
-            ..error
-        }) {
+        let checked = if context.is_batch {
+            check_record(tree, step)
+        } else {
+            Ok(())
+        };
+        match checked
+            .and_then(|()| planner.step(step))
+            .map_err(|error| PlanError {
+                step: index,
+                ..error
+            }) {
             Err(error) if context.is_batch => planner.plan.skipped.push(error),
             result => result?,
         }
     }
     Ok(planner.plan)
+}
+
+/// Checks the revision of a step against the descendants of its bag node. For a transaction, the store has done so.
+fn check_record(tree: &Bag, step: &GuardedEdit) -> Result<(), PlanError> {
+    let Some(Precondition::Revision(since)) = step.precondition else {
+        return Ok(());
+    };
+    let given = step.edit.path().without_query();
+    let path = marks::by_numbers(tree, &given).unwrap_or_else(|| given.into_owned());
+    let is_newer = |node: BagNode<'_>| {
+        node.stored_walk()
+            .any(|below| below.node.revision() > since)
+    };
+    if tree.stored_node(&path).is_some_and(is_newer) {
+        return Err(PlanErrorKind::PreconditionFailed.because(format!(
+            "{path} has changed since revision {since}: read again"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns an edit that changes nothing, and is refused unless the condition holds for the bag node.
@@ -89,13 +115,15 @@ pub fn check_edit(path: &Path<'_>, condition: Precondition) -> GuardedEdit {
     let path = path.without_query().into_owned();
     let edit = match condition {
         Precondition::Missing => Edit::Remove { path },
-        Precondition::Present | Precondition::Revision(_) => Edit::Set {
-            path,
-            content: None,
-            attributes: None,
-            position: None,
-            overwrite: false,
-        },
+        Precondition::Present | Precondition::Revision(_) | Precondition::OwnRevision(_) => {
+            Edit::Set {
+                path,
+                content: None,
+                attributes: None,
+                position: None,
+                overwrite: false,
+            }
+        }
     };
     let precondition = Some(condition);
     GuardedEdit { edit, precondition }
@@ -146,7 +174,11 @@ impl<'a> Planner<'a, '_> {
         let reach = match &step.edit {
             _ if matches!(
                 precondition,
-                Some(Precondition::Present | Precondition::Revision(_))
+                Some(
+                    Precondition::Present
+                        | Precondition::Revision(_)
+                        | Precondition::OwnRevision(_)
+                )
             ) =>
             {
                 Reach::Existing
@@ -407,7 +439,7 @@ impl<'a> Planner<'a, '_> {
         let why = match (condition, self.fork.tree().stored_node(path)) {
             (Precondition::Missing, Some(_)) => "the node already exists".to_owned(),
             (Precondition::Present, None) => "the node is missing".to_owned(),
-            (Precondition::Revision(last), node)
+            (Precondition::Revision(last) | Precondition::OwnRevision(last), node)
                 if node.is_none_or(|node| node.revision() > last) =>
             {
                 format!("the node has changed since revision {last}, or is missing")

@@ -66,12 +66,9 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     let value = step.value.to_string();
     let gives_fact = step.option("gives").is_some();
     match step.op {
-        Op::SetValue
-        | Op::Import
-        | Op::Export
-        | Op::Sync
-        | Op::Part
-        | Op::Meet => unreachable!("HTTP has no such call"),
+        Op::SetValue | Op::Import | Op::Export | Op::Sync | Op::Part | Op::Meet => {
+            unreachable!("HTTP has no such call")
+        }
         Op::SetDecimal => ask("PUT", "", &step.decimal()),
         Op::Append if gives_fact => ask("POST", "", &value),
         Op::Query if gives_fact => ask("GET", "args=%7B%7D", ""),

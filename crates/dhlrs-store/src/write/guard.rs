@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, GuardedEdit, Precondition, Tree, marks};
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree, marks};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, Revision, RevisionFrom};
 
@@ -33,6 +33,7 @@ impl Guards<'_> {
         let revisions = BTreeSet::from_iter(revisions);
         let newest = revisions.last().map_or(0, |(number, _)| *number);
         self.check_revision(intent.incarnation, newest)?;
+        // A batch skips a refused step, so the planner checks its steps one by one.
         if intent.atomic {
             for (number, path) in revisions {
                 self.check_unchanged(path, number.into())?;
@@ -137,18 +138,6 @@ impl Guards<'_> {
         let unpublished = self.state.tickets.untold().map(|batch| &*batch.changes);
         Some(published.chain(unpublished.filter(move |changes| changes.meta.revision > revision)))
     }
-}
-
-/// Checks the revision of one edit of a batch. A batch skips a refused edit, so it cannot be checked in advance.
-pub(super) fn check_in_batch(tree: &Tree, edit: &GuardedEdit) -> Result<(), Refusal> {
-    let path = edit.edit.path();
-    if let Some(Precondition::Revision(since)) = edit.precondition
-        && let Some(node) = tree.stored_node(&path.without_query())
-        && let Some(difference) = difference(node, since, None::<std::iter::Empty<_>>)
-    {
-        return Err(difference.refusal(path, since));
-    }
-    Ok(())
 }
 
 /// The reason why a revision precondition fails.

@@ -19,7 +19,6 @@ use dhlrs_wire::{
 };
 
 use crate::durable::deadline::Deadline;
-use crate::write::guard::check_in_batch;
 use crate::write::notes::dotted_label;
 use crate::write::size_limit::Room;
 
@@ -145,9 +144,6 @@ impl Ordered {
         edit: &GuardedEdit,
         atomic: bool,
     ) -> Result<(Vec<Op>, bool), Refusal> {
-        if !atomic {
-            check_in_batch(bag, edit)?;
-        }
         match &edit.edit {
             // Each row of such a merge can be refused individually.
             Edit::Merge { path, branch } if !atomic && edit.precondition.is_none() => {

@@ -46,8 +46,6 @@ kinds! {
     DottedLabel "dotted_label" "write the dots of a label as \\.",
     /// A key of a patch looks like a path, and has become one field.
     PathAsKey "path_as_key" "nest the objects of the patch, or patch the inner path",
-    /// A revision was checked for a bag, but not for the values in it.
-    FieldsUnchecked "fields_unchecked" "use `if_unchanged_since` to check the whole record",
     /// A write with a position found its bag node, and left it in place.
     PositionIgnored "position_ignored" "use `move_to` to move an existing bag node",
     /// A merge policy has kept another value.
@@ -106,10 +104,6 @@ impl NoteKind {
     /// `None`: the remedy for Rust suits this interface too.
     pub(super) const fn remedy_for(self, interface: Interface) -> Option<&'static str> {
         let (command_line, json) = match self {
-            Self::FieldsUnchecked => (
-                "use --if-unchanged-since to check the whole record",
-                "put a revision in `if` to check the whole record",
-            ),
             Self::PositionIgnored => (
                 "use `dhlrs mv` with --position to move an existing bag node",
                 "use `move` to move an existing item",
