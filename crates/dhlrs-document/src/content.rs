@@ -10,6 +10,7 @@ use crate::difference::{Difference, Mover};
 use crate::error::{PlanError, invalid};
 use crate::planted::{Planted, PlantedContent};
 use crate::planter::Style;
+use crate::scalars::{stored_scalar, untyped};
 use crate::{Context, base, files};
 
 /// Collects the edits of one step.
@@ -52,13 +53,22 @@ impl<'a> Writer<'a> {
                     "{path} is an attribute, which holds only a scalar or a list of scalars"
                 ))
             })?;
-            self.edits.push(Edit::set(path.clone(), value));
+            let typed = untyped(
+                &value,
+                stored_scalar(self.tree, path).filter(|_| style.context.is_untyped),
+            );
+            self.edits
+                .push(Edit::set(path.clone(), typed.unwrap_or(value)));
             return Ok(());
         }
         let (mut planted, rearranges) = style.plant(document, old)?;
-        // A single value has the type that its writer gives it.
+        // A single value has the type that its writer gives it, if the writer can give one.
         if let Document::Scalar(value) = document {
-            planted.content = PlantedContent::Value(value.clone());
+            let stored = old
+                .and_then(|old| old.stored_value())
+                .filter(|_| style.context.is_untyped);
+            planted.content =
+                PlantedContent::Value(untyped(value, stored).unwrap_or_else(|| value.clone()));
         }
         if let Some(attributes) = &placement.attributes {
             let marked = std::mem::replace(&mut planted.attributes, attributes.clone());

@@ -16,6 +16,8 @@ pub struct Context<'a> {
     pub is_batch: bool,
     /// Whether plain edits pass unchanged, because their writer has computed them from a tree.
     pub is_literal: bool,
+    /// Whether a single value takes the type of the decimal, time or bytes that it replaces.
+    pub is_untyped: bool,
     /// Whether an update in a replica also writes the unchanged values.
     pub confirms: bool,
     /// Whether a merge policy applies to the value at a path. It would not apply to a bag.
@@ -35,6 +37,7 @@ impl Default for Context<'_> {
             is_replica: false,
             is_batch: false,
             is_literal: false,
+            is_untyped: false,
             confirms: false,
             has_policy: &|_| false,
             seed: LabelSeed::default(),

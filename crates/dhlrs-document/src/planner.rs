@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use dhlrs_bag::document::Action;
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Bag, BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Value};
+use dhlrs_bag::{Bag, BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Value};
 use dhlrs_path::{Path, Step};
 
 use crate::Context;
@@ -17,6 +17,7 @@ use crate::labels::UniqueLabels;
 use crate::patch::patch;
 use crate::paths::{Place, Reach, check_label, check_merge, follow};
 use crate::planter::Style;
+use crate::scalars::{stored_scalar, untyped_plain};
 use fork::Fork;
 
 /// The plain edits of a write. They are valid only for the tree that they were planned on.
@@ -198,6 +199,9 @@ impl<'a> Planner<'a, '_> {
         if precondition != step.precondition {
             planned.to_mut().precondition = precondition;
         }
+        if self.style.context.is_untyped {
+            self.keep_type(&mut planned);
+        }
         if let Edit::Move { to, .. } = &step.edit {
             let placed = self.destination(given, to, planned.edit.path())?;
             if let Some(placed) = placed
@@ -259,6 +263,23 @@ impl<'a> Planner<'a, '_> {
         self.push_all(after);
         self.mark_objects(place.objects);
         Ok(())
+    }
+
+    /// Gives the value of a plain `set` the type of the stored value or attribute.
+    fn keep_type(&self, step: &mut Cow<'_, GuardedEdit>) {
+        let Edit::Set {
+            path,
+            content: Some(Content::Value(value)),
+            ..
+        } = &step.edit
+        else {
+            return;
+        };
+        if let Some(value) = untyped_plain(value, stored_scalar(self.fork.tree(), path))
+            && let Edit::Set { content, .. } = &mut step.to_mut().edit
+        {
+            *content = Some(Content::Value(value));
+        }
     }
 
     fn document(

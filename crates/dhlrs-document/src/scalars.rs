@@ -3,8 +3,9 @@
 use std::mem::discriminant;
 
 use dhlrs_bag::document::Document;
-use dhlrs_bag::formats::value_to_json;
-use dhlrs_bag::{List, VALUE_BYTES_MAX, Value};
+use dhlrs_bag::formats::{bytes_of_base64, value_to_json};
+use dhlrs_bag::{Bag, List, VALUE_BYTES_MAX, Value};
+use dhlrs_path::Path;
 
 use crate::item_matcher::sources;
 
@@ -35,6 +36,35 @@ pub(crate) fn with_stored_type(value: &Value, stored: Option<&Value>, is_typed: 
         _ => None,
     };
     converted.unwrap_or_else(|| value.clone())
+}
+
+/// Returns the stored value or attribute at a path.
+pub(crate) fn stored_scalar<'a>(tree: &'a Bag, path: &Path<'_>) -> Option<&'a Value> {
+    let node = tree.stored_node(&path.without_query())?;
+    match path.query() {
+        None => node.stored_value(),
+        Some(query) => node.attribute(&query.names().next()?),
+    }
+}
+
+/// Converts a single value of a writer that has stated no type. `None`: the value stays as it is.
+pub(crate) fn untyped(value: &Value, stored: Option<&Value>) -> Option<Value> {
+    match (value, stored?) {
+        (Value::Text(text), Value::Bytes(_)) => bytes_of_base64(text).ok().map(Value::Bytes),
+        (_, Value::Decimal(_) | Value::Timestamp(_)) => {
+            Some(with_stored_type(value, stored, false))
+        }
+        _ => None,
+    }
+}
+
+/// Like [`untyped`], for a plain edit. There a float comes as a decimal, so that it can keep its zeros.
+pub(crate) fn untyped_plain(value: &Value, stored: Option<&Value>) -> Option<Value> {
+    match (value, stored) {
+        (Value::Decimal(_), Some(Value::Decimal(_))) => None,
+        (Value::Decimal(number), _) => number.to_string().parse().ok().map(Value::Float),
+        _ => untyped(value, stored),
+    }
 }
 
 /// A number that equals the stored decimal keeps its zeros.

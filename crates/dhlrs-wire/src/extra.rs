@@ -68,6 +68,9 @@ pub enum Extra {
     /// The writer has computed its plain edits from a tree, so the store applies them as they are: a number is a label,
     /// and the rules for lists do not apply.
     Literal,
+    /// The writer has stated no types, as on a command line. A single value that replaces a decimal, a time or bytes
+    /// keeps that type, if it can. A decimal in a plain edit stands for a float anywhere else.
+    Untyped,
 }
 
 /// The time to live (TTL) of a bag node.

@@ -293,6 +293,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Once(_)
         | Extra::Series(_)
         | Extra::Literal
+        | Extra::Untyped
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

@@ -90,6 +90,26 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     Err(bad(text, format!("is not of type {}", wanted.name())).hint(hint))
 }
 
+/// Like [`parse`], for a write that is [untyped](is_untyped). A float is sent as a decimal, with the digits that were typed.
+pub(crate) fn for_set(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
+    Ok(match parse(text, wanted)? {
+        // A decimal has no negative zero.
+        Value::Float(number)
+            if wanted.is_none()
+                && number != 0.0
+                && let Ok(decimal) = text.parse() =>
+        {
+            Value::Decimal(decimal)
+        }
+        value => value,
+    })
+}
+
+/// Whether a value keeps the type of a stored decimal, time or bytes, which the program prints as text.
+pub(crate) fn is_untyped(wanted: Option<ValueType>) -> bool {
+    matches!(wanted, None | Some(ValueType::Json))
+}
+
 /// Describes how a VALUE without `--type` may be stored differently than the user expects. Returns `None` if the value
 /// is stored as typed.
 pub(crate) fn surprise(text: &str) -> Option<String> {
@@ -116,7 +136,13 @@ pub(crate) fn surprise(text: &str) -> Option<String> {
             && let Ok(number) = number_from_json(&typed)
             && number.to_string() != typed.as_str()
         {
-            return Some(bad(&typed, format!("is stored as the number {number}")).to_string());
+            return Some(
+                bad(
+                    &typed,
+                    format!("is stored as the number {number}, unless it replaces a decimal"),
+                )
+                .to_string(),
+            );
         }
     }
     let is_spaced = text.trim() != text && !matches!(value, Value::List(_) | Value::Text(_));

@@ -159,9 +159,11 @@ pub(crate) fn request(
         };
         store.set_document(path, action).parts(args.parts)
     } else {
-        store.set(path, literal::parse(text, args.value_type)?)
+        store.set(path, literal::for_set(text, args.value_type)?)
     };
-    let mut set = set.timeout(client.timeout());
+    let mut set = set
+        .untyped(literal::is_untyped(args.value_type))
+        .timeout(client.timeout());
     if let Some(position) = args.position.clone() {
         set = set.position(position);
     }

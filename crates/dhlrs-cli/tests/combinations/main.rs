@@ -34,6 +34,7 @@ mod planted_faults;
 mod run;
 mod saves;
 mod store;
+mod stored_types;
 mod waiting;
 mod way_in;
 mod way_out;

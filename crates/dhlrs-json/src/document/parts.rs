@@ -71,7 +71,7 @@ pub async fn write_in_parts<
         written.revision = merged.revision;
         written.changed = merged.changed;
     }
-    if !extras.is_empty() {
+    if extras.iter().any(|extra| *extra != Extra::Untyped) {
         send(Part {
             edits: Vec::new(),
             extras,

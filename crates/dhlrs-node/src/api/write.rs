@@ -79,6 +79,13 @@ macro_rules! write_builder {
                 self
             }
 
+            /// Marks the values of the write as having no stated types; see `Extra::Untyped`.
+            #[doc(hidden)]
+            pub fn untyped(mut self, is_untyped: bool) -> Self {
+                self.envelope.write.extras.extend(is_untyped.then_some(Extra::Untyped));
+                self
+            }
+
             /// How long to wait for the answer. The write itself may still be applied later.
             pub fn timeout(mut self, timeout: Duration) -> Self {
                 self.envelope.timeout = timeout;

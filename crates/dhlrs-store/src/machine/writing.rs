@@ -171,6 +171,7 @@ impl Store {
             is_batch: !intent.atomic,
             is_literal: intent.origin() == WriteOrigin::Forward
                 || intent.extras.contains(&Extra::Literal),
+            is_untyped: intent.extras.contains(&Extra::Untyped),
             confirms: intent.extras.contains(&Extra::Confirm),
             has_policy: &|path| {
                 PolicyBindings::of_root(head.bag.root().attributes())

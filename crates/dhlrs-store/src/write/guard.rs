@@ -54,6 +54,7 @@ impl Guards<'_> {
             }
             Extra::Confirm
             | Extra::Literal
+            | Extra::Untyped
             | Extra::Add { .. }
             | Extra::Expire { .. }
             | Extra::Locked(_) | Extra::Settle { .. }

@@ -188,7 +188,7 @@ impl Batches<'_> {
         let value = if has_documents(self.args) {
             literal::document(spelled)?
         } else {
-            Document::Scalar(literal::parse(spelled, self.args.value_type)?)
+            Document::Scalar(literal::for_set(spelled, self.args.value_type)?)
         };
         self.report
             .remark_new(dhlrs_json::dots_note(&target.path).as_slice());
@@ -266,7 +266,9 @@ fn transaction(
         Edit::set(path, value.into_value().unwrap_or_default()).into()
     });
     let write = store.transaction(edits.collect());
-    let mut write = write.timeout(client.timeout());
+    let mut write = write
+        .untyped(literal::is_untyped(args.value_type))
+        .timeout(client.timeout());
     if let Some(ttl) = args.time_to_live() {
         for line in lines {
             write = write.with_ttl(&line.target.path, Some(ttl));

@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{Request, WRITES_MAX};
+use dhlrs_wire::{Extra, Request, WRITES_MAX};
 
 use super::entry::Entry;
 use super::{ATTEMPT_TIMEOUT_MS, Effect, Session, State};
@@ -77,8 +77,9 @@ impl Session {
 }
 
 fn may_follow(last: &Entry, next: &Entry) -> bool {
-    last.write.intent.extras.is_empty()
-        && next.write.intent.extras.is_empty()
+    let is_plain = |entry: &Entry| matches!(entry.write.intent.extras[..], [] | [Extra::Untyped]);
+    is_plain(last)
+        && is_plain(next)
         && last.write.principal == next.write.principal
         && last.counter() + 1 == next.counter()
 }
