@@ -55,8 +55,8 @@ pub(crate) fn ranked(stored: &Json) -> Json {
     children.into_iter().collect()
 }
 
-/// The content as written by a client without list support, which labels items by their indexes.
-pub(crate) fn numbered(content: &Json) -> Json {
+/// The content with each list that is a bag as an object, whose keys are the indexes.
+fn numbered(content: &Json) -> Json {
     match content {
         Json::Array(items) if is_bag(content) => {
             let items = items.iter().enumerate();

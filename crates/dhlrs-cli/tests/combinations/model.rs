@@ -3,7 +3,6 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::Result;
-use crate::lists::numbered;
 
 /// The path of the record that a case writes. The paths of writes and trees begin there.
 pub(crate) const RECORD: &str = "data.record";
@@ -145,12 +144,7 @@ impl Tree {
         tree
     }
 
-    /// The writes of single values, and the removals, that make `wanted` of this tree. They name items by numbers.
-    pub(crate) fn difference(&self, wanted: &Self) -> Vec<Write> {
-        Self(numbered(&self.0)).changed_fields(&Self(numbered(&wanted.0)))
-    }
-
-    /// Like [`difference`](Self::difference), but a list is written whole.
+    /// The writes of single values and whole lists, and the removals, that make `wanted` of this tree.
     pub(crate) fn changed_fields(&self, wanted: &Self) -> Vec<Write> {
         let mut writes = Vec::new();
         difference("", &self.0, &wanted.0, &mut writes);

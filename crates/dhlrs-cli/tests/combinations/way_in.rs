@@ -109,13 +109,15 @@ impl WayIn {
         }
     }
 
-    /// The interface to use for this write: a fallback if this one cannot attach files or set TTLs.
+    /// The interface to use for this write: a fallback if this one cannot attach files, set TTLs or write lists.
     fn way_for(self, write: &Write) -> Self {
         match (self, write) {
             (Self::Transaction | Self::Import, Write::Attach(..) | Write::Expire(..)) => {
                 Self::CommandLine
             }
             (Self::Topic | Self::Rule, Write::Attach(..) | Write::Expire(..)) => Self::Rust,
+            // A rule writes single values, and the key `0` does not make a list.
+            (Self::Rule, Write::Set(_, list @ Json::Array(_))) if is_bag(list) => Self::Rust,
             // An upload needs rights to the whole store, which the client may lack.
             (Self::Struct, Write::Attach(..)) => Self::Rust,
             _ => self,
@@ -270,7 +272,7 @@ async fn command_line(
         }
         _ => {
             let mut lines = String::new();
-            for single in seen.difference(&seen.after(write)) {
+            for single in seen.changed_fields(&seen.after(write)) {
                 let at = address(client, single.path());
                 match single {
                     Write::Set(_, value) => lines += &format!("{at}\t{value}\n"),
@@ -456,7 +458,7 @@ async fn topic(client: &Client, seen: &Tree, write: &Write) -> Result<Outcome> {
 /// Loads a rule for this write, and makes its match.
 async fn rule(client: &Client, doors: &Doors, seen: &Tree, write: &Write) -> Result<Outcome> {
     let number = client.number();
-    let (text, request) = rule_text(number, &seen.difference(&seen.after(write)));
+    let (text, request) = rule_text(number, &seen.changed_fields(&seen.after(write)));
     for rules in &doors.rules {
         let loaded = Outcome::of(rules.set("rules", text.as_str()).timeout(PATIENCE).await)?;
         if loaded != Outcome::Applied {
