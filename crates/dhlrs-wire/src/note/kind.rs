@@ -44,42 +44,16 @@ kinds! {
     Dots "dots" "if you meant one label, write its dots as \\.",
     /// A removal found nothing, but a label matches with its dots.
     DottedLabel "dotted_label" "write the dots of a label as \\.",
-    /// A key of a patch looks like a path, and has become one field.
-    PathAsKey "path_as_key" "nest the objects of the patch, or patch the inner path",
-    /// A write with a position found its bag node, and left it in place.
-    PositionIgnored "position_ignored" "use `move_to` to move an existing bag node",
     /// A merge policy has kept another value.
     Overruled "overruled" "to claim a path, write it with `if_missing`",
     /// An offline replica already had the value, and has written nothing.
     UnchangedOffline "unchanged_offline" "`confirm` writes the value anyway",
     /// A merge policy compares a string with a number, and has kept the old value.
     TextAmongNumbers "text_among_numbers" "remove the bag node, and then write only numbers",
-    /// An append has created an object, not a list.
-    AppendedToObject "appended_to_object" "make the first append with `to_list` for a list, or with `keyed` for an object",
-    /// A child with a name has turned a list into an object.
-    ListBecameObject "list_became_object" "remove that child, and name an item by its place, such as `#0`, or by its label",
-    /// The key `0` has made a new bag read as a list.
-    BagBecameList "bag_became_list" "to keep an object, write {} there before its first key",
-    /// A number in a path names no item of a list, or not the item at that position.
-    NumberIsLabel "number_is_label" "use `#N` to address the item at position N",
-    /// The records of a new list in a replica are labelled 0, 1, 2 …
-    NumberedRecords "numbered_records" "use `unique_labels` to keep records that different replicas add concurrently",
-    /// A saved list does not show which of its rows a stored file belongs to.
-    FileOwnerUnclear "file_owner_unclear" "give each row an `id`",
-    /// The description of a file was stored as ordinary data.
-    FileAsData "file_as_data" "write null to keep a stored file, and attach any other file",
     /// A write has closed the conflict of a removed record without one of its edits.
     EditsDismissed "edits_dismissed" "the values stay in the path's history until it is compacted",
-    /// A write below a missing item of a list has created a part of an item.
-    PartialItem "partial_item" "`set_from` refuses such a write",
-    /// A path or a pattern leads into a list that is stored as one value.
-    ScalarList "scalar_list" "read or write the whole list",
-    /// A replaced bag has lost the attributes, the file or the TTL of a child that it still has.
-    MetadataDropped "metadata_dropped" "`update` keeps them",
     /// A write without a TTL has replaced a bag node that had one.
     TtlCleared "ttl_cleared" "give the TTL with each such write, or use `update`, which keeps it",
-    /// A replaced bag has a string in place of a decimal, a timestamp or bytes.
-    TypeLost "type_lost" "read and write the values with their types",
     /// A read shows null for a value that no read has resolved yet.
     Unresolved "unresolved" "read that path itself to resolve it",
     /// A read of stored data leaves out a derived value.
@@ -104,10 +78,6 @@ impl NoteKind {
     /// `None`: the remedy for Rust suits this interface too.
     pub(super) const fn remedy_for(self, interface: Interface) -> Option<&'static str> {
         let (command_line, json) = match self {
-            Self::PositionIgnored => (
-                "use `dhlrs mv` with --position to move an existing bag node",
-                "use `move` to move an existing item",
-            ),
             Self::Overruled => (
                 "to claim a path, write it with --if-missing",
                 "to claim a path, write it on the condition that it is missing",
@@ -116,33 +86,9 @@ impl NoteKind {
                 "--confirm writes the value anyway",
                 "the option `confirm` writes the value anyway",
             ),
-            Self::AppendedToObject => (
-                "make the first append with --list for a list, or with --keyed for an object",
-                "make the first append with the option `list` for a list, or with `keyed` for an object",
-            ),
-            Self::NumberedRecords => (
-                "use --unique-labels to keep records that different replicas add concurrently",
-                self.remedy(),
-            ),
-            Self::FileOwnerUnclear => (
-                self.remedy(),
-                "give each row an `id`, or read and write with the option `files`",
-            ),
-            Self::PartialItem => (
-                "--type json refuses such a write",
-                "the /v2 routes refuse such a write of a document",
-            ),
-            Self::MetadataDropped => (
-                "`set --type json --update` keeps them",
-                "`update` keeps them, as does a patch of only the changed fields",
-            ),
             Self::TtlCleared => (
                 "give --ttl with each `set`, or set only the changed fields",
                 "give the TTL with each such write, or use `update` or a patch, which keep it",
-            ),
-            Self::TypeLost => (
-                r#"tag such a value, as in {"$dec":"1.50"}, or set only the changed fields"#,
-                "write the values with the same types that a read returns, or patch only the changed fields",
             ),
             Self::FilesOnlyHere => (
                 "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",
