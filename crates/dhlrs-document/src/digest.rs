@@ -6,8 +6,8 @@ use dhlrs_bag::formats::value_to_json;
 
 pub(crate) type Digest = [u8; 32];
 
-/// Ignores the differences that some writers cannot preserve: the order of keys, `1.0` and `1`, and a decimal or a time
-/// and its text.
+/// Ignores the differences that some writers cannot preserve: the order of keys, `1.0` and `1`, and a decimal, a time
+/// or bytes and their text.
 pub(crate) fn digest(document: &Document) -> Digest {
     keyed_digest("", document)
 }
@@ -22,7 +22,7 @@ pub(crate) fn keyed_digest(key: &str, document: &Document) -> Digest {
 fn write(document: &Document, bytes: &mut Vec<u8>) {
     match document {
         Document::Scalar(Value::Text(text)) => write_text(b't', text.as_str(), bytes),
-        Document::Scalar(value @ (Value::Decimal(_) | Value::Timestamp(_))) => {
+        Document::Scalar(value @ (Value::Decimal(_) | Value::Timestamp(_) | Value::Bytes(_))) => {
             write_text(b't', &value.to_string(), bytes)
         }
         Document::Scalar(value) => {
