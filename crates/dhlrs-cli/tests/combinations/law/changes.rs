@@ -184,7 +184,8 @@ impl Generator {
             1 => Kind::Typed("$dt", format!("{}-01-31T12:00:00Z", 1980 + number % 200)),
             2 => Kind::Typed("$b64", self.random.pick(&BYTES).1.to_owned()),
             3 => Kind::Plain(json!(self.random.bits().cast_signed())),
-            4 => Kind::Plain(json!(self.random.roll(9) as f64 / 2.0)),
+            // JavaScript reads 3.0 as 3.
+            4 => Kind::Plain(json!(self.random.roll(9) as f64 + 0.5)),
             5 => Kind::Plain(json!(self.random.chance(50))),
             _ => Kind::Plain(json!(self.random.pick(&[
                 "a b",

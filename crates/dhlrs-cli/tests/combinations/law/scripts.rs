@@ -50,3 +50,10 @@ impl Script {
         Ok(serde_json::from_str(&answer.replace(".000000000Z", "Z"))?)
     }
 }
+
+/// Whether `python3` can run the client. A test installs nothing.
+pub(super) fn python_has_libraries() -> bool {
+    let mut python = std::process::Command::new("python3");
+    let imported = python.args(["-c", "import httpx, httpx_sse"]).output();
+    imported.is_ok_and(|output| output.status.success())
+}
