@@ -41,15 +41,15 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    /// A case whose nodes have only the store.
-    pub(crate) const fn plain(store: Store, seed: u64) -> Self {
+    /// A case whose nodes have only the store, and no access file.
+    pub(crate) const fn plain(store: Store) -> Self {
         Self {
             way_in: WayIn::Rust,
             store,
             content: Content::Value,
             event: Event::None,
             way_out: WayOut::Read,
-            seed,
+            seed: 0,
         }
     }
 

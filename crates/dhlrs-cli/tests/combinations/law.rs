@@ -60,7 +60,7 @@ fn holds(store: Store) {
 }
 
 async fn run(store: Store, seed: u64) -> Result {
-    let mut site = Site::start(Case::plain(store, seed)).await?;
+    let mut site = Site::start(Case::plain(store)).await?;
     let mut generator = Generator::new(store, seed);
     let mut law = Law {
         interfaces: Interfaces::start(&site).await?,

@@ -17,7 +17,7 @@ const SAVES: u64 = 10;
 #[tokio::test]
 async fn no_save_of_an_own_field_is_refused() {
     for store in [Store::Owned, Store::Replicated, Store::Strong] {
-        let site = Box::pin(Site::start(Case::plain(store, 0))).await.unwrap();
+        let site = Box::pin(Site::start(Case::plain(store))).await.unwrap();
         let (client, doors) = (site.client().await.unwrap(), site.doors());
         let record =
             |count: u64| Json::from_iter((0..CLIENTS).map(|number| (format!("f{number}"), count)));

@@ -8,7 +8,7 @@ use crate::store::{Site, Store};
 
 #[tokio::test]
 async fn a_value_without_a_type_keeps_that_of_a_decimal_a_time_or_bytes() {
-    let site = Box::pin(Site::start(Case::plain(Store::Owned, 0)))
+    let site = Box::pin(Site::start(Case::plain(Store::Owned)))
         .await
         .unwrap();
     let (client, doors) = (site.client().await.unwrap(), site.doors());

@@ -169,14 +169,9 @@ impl Interfaces {
                     .timeout(PATIENCE)
                     .await?
             }
-            // An upload needs rights to the whole store, which the client may lack.
             "attach" => {
                 let content = Cursor::new(call.value.as_str().unwrap());
-                self.doors
-                    .store
-                    .attach(path, content)
-                    .timeout(PATIENCE)
-                    .await?;
+                store.attach(path, content).timeout(PATIENCE).await?;
             }
             _ => {
                 let ttl = Duration::from_millis(call.value.as_u64().unwrap());
