@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use dhlrs_bag::TypedError;
+use dhlrs_document::{PlanError, PlanErrorKind};
 use dhlrs_node::{ErrorKind, NodeError, NodeErrorKind, WatchEvent};
 use dhlrs_path::ParsePathError;
 use dhlrs_raft::{RaftError, RaftErrorKind};
@@ -200,6 +201,16 @@ impl From<TypedError> for ClusterError {
 }
 
 /// Lets a resolver use `?` on the calls of a cluster.
+impl From<PlanError> for ClusterError {
+    fn from(error: PlanError) -> Self {
+        let kind = match error.kind {
+            PlanErrorKind::TooLarge => ClusterErrorKind::TooLarge,
+            _ => ClusterErrorKind::BadValue,
+        };
+        Self::caused_by(kind, error)
+    }
+}
+
 impl From<ClusterError> for ResolveError {
     fn from(error: ClusterError) -> Self {
         let kind = if error.is_transient() {

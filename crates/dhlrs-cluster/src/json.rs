@@ -1,6 +1,7 @@
 //! JSON encoding of topic messages, and of the arguments and results of actor calls.
 
-use dhlrs_bag::{Content, Value};
+use dhlrs_bag::Value;
+use dhlrs_bag::document::Document;
 use serde::Serialize;
 
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -9,14 +10,7 @@ use crate::error::{ClusterError, ClusterErrorKind};
 pub(crate) fn to_json(value: &impl Serialize) -> Result<String, ClusterError> {
     let json = serde_json::to_string(value).map_err(ClusterError::bad_value)?;
     let is_lost = json.contains("null")
-        && match Content::from_type(value) {
-            Ok(Content::Value(value)) => is_not_finite(&value),
-            Ok(Content::Branch(branch)) => {
-                let mut rows = branch.rows().iter();
-                rows.any(|row| row.value.as_ref().is_some_and(is_not_finite))
-            }
-            Err(_) => false,
-        };
+        && Document::from_type(value).is_ok_and(|document| document.has(is_not_finite));
     if is_lost {
         let message =
             "messages and calls of actors are sent as JSON, which has neither infinity nor NaN";
@@ -25,8 +19,6 @@ pub(crate) fn to_json(value: &impl Serialize) -> Result<String, ClusterError> {
     Ok(json)
 }
 
-fn is_not_finite(value: &Value) -> bool {
-    let items = value.as_list().unwrap_or(std::slice::from_ref(value));
-    let mut floats = items.iter().filter_map(Value::as_float);
-    floats.any(|float| !float.is_finite())
+fn is_not_finite(part: &Document) -> bool {
+    matches!(part, Document::Scalar(Value::Float(float)) if !float.is_finite())
 }

@@ -1,11 +1,10 @@
 //! Where the primitives are stored in the tree, and how keys and names become labels.
 
-mod field_names;
 pub(crate) mod job_ids;
 pub(crate) mod jobs;
 pub(crate) mod locks;
 pub(crate) mod retries;
-pub(crate) mod unknown_fields;
+pub(crate) mod values;
 
 use dhlrs_bag::{
     Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Snapshot, Value,

@@ -11,7 +11,8 @@ pub(crate) mod writing;
 use std::fmt;
 use std::marker::PhantomData;
 
-use dhlrs_bag::{BagNode, Content};
+use dhlrs_bag::BagNode;
+use dhlrs_bag::document::Document;
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::Serialize;
@@ -109,7 +110,7 @@ impl<K, V> DHashMap<K, V> {
         Insert::new(
             self.place.clone(),
             self.place.key(&key),
-            Content::from_type(&value),
+            Document::from_type(&value),
         )
     }
 

@@ -9,7 +9,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Branch, Content, Edit, GuardedEdit, Position, Snapshot};
+use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::de::DeserializeOwned;
@@ -108,13 +108,7 @@ impl<T> DQueue<T> {
         item: impl Given<T>,
         delay: Duration,
     ) -> Result<(), ClusterError> {
-        let edit = appending(
-            &self.path,
-            &random_label()?,
-            Content::from_type(&item)?,
-            delay,
-            None,
-        )?;
+        let edit = appending(&self.path, &random_label()?, &item, delay, None)?;
         drop(item);
         self.member.store().transaction(vec![edit]).await?;
         Ok(())

@@ -81,7 +81,7 @@ impl StoredCopy {
             }
             _ => Err(invalid("only the store can plan this step")),
         })?;
-        self.outer(edits)
+        self.outer(edits, EDITS_MAX)
     }
 
     fn node(&self) -> Option<BagNode<'_>> {
@@ -124,8 +124,8 @@ impl StoredCopy {
     }
 
     /// Gives edits of the copy their paths in the store. Too many edits become one update of the bag around them.
-    fn outer(&self, mut edits: Vec<Edit>) -> Result<Vec<GuardedEdit>, PlanError> {
-        if edits.len() > EDITS_MAX {
+    fn outer(&self, mut edits: Vec<Edit>, edits_max: usize) -> Result<Vec<GuardedEdit>, PlanError> {
+        if edits.len() > edits_max {
             let bag = self.edited(&edits)?;
             let mut around = edits[0].path().clone();
             while bag.node(&around).is_none()
@@ -169,11 +169,17 @@ impl Basis {
         copy: StoredCopy,
         value: &T,
     ) -> Result<Self, TypedError> {
-        Ok(Self {
+        Ok(Self::seen_as::<T>(copy, Document::from_type(value)?))
+    }
+
+    /// Like [`new`](Self::new), with the document of the value.
+    #[must_use]
+    pub fn seen_as<T: Serialize + DeserializeOwned>(copy: StoredCopy, seen: Document) -> Self {
+        Self {
             copy,
-            seen: Document::from_type(value)?,
+            seen,
             see: |node| Document::from_type(&node.to_type::<T>().ok()?).ok(),
-        })
+        }
     }
 
     #[must_use]
@@ -192,6 +198,16 @@ impl Basis {
         new: &Document,
         seed: LabelSeed<'_>,
     ) -> Result<Vec<GuardedEdit>, PlanError> {
+        self.difference_within(new, seed, EDITS_MAX)
+    }
+
+    /// Like [`difference`](Self::difference), with another limit on the number of edits.
+    pub fn difference_within(
+        &self,
+        new: &Document,
+        seed: LabelSeed<'_>,
+        edits_max: usize,
+    ) -> Result<Vec<GuardedEdit>, PlanError> {
         let copy = &self.copy;
         let seen = copy
             .node()
@@ -209,7 +225,7 @@ impl Basis {
                 )));
             }
         }
-        copy.outer(edits)
+        copy.outer(edits, edits_max)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{Content, GuardedEdit};
+use dhlrs_bag::GuardedEdit;
 use serde::Serialize;
 
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -28,13 +28,7 @@ impl Effects {
                     format!("a call of an actor cannot push more than {ACTOR_JOBS_MAX} jobs");
                 return Err(ClusterError::new(ClusterErrorKind::TooLarge, message));
             }
-            appending(
-                &path_of(QUEUES, queue)?,
-                &random_label()?,
-                Content::from_type(job)?,
-                delay,
-                None,
-            )
+            appending(&path_of(QUEUES, queue)?, &random_label()?, job, delay, None)
         };
         match edit() {
             Ok(edit) => self.jobs.push(edit),

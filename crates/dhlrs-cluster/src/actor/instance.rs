@@ -4,7 +4,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::Content;
+use dhlrs_bag::document::Document;
 use futures_util::FutureExt;
 use tokio::time::timeout;
 
@@ -15,8 +15,7 @@ use crate::actor::mailbox::Mailbox;
 use crate::actor::stored::Stored;
 use crate::actor::{Actor, ActorAnswer, ActorCall, ActorId, DELETE, Mismatch};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::unknown_fields::tree_of;
-use crate::layout::value_of;
+use crate::layout::values::reload;
 use crate::lock::LockBag;
 use crate::mutex::lock;
 use crate::process::Process;
@@ -160,22 +159,19 @@ impl Instance {
             stored.delete(effects.jobs).await?;
             return Ok(result);
         }
-        let content = (!is_read_only || stored.has_random_default())
-            .then(|| Content::from_type(&*state))
+        let after = (!is_read_only || stored.has_random_default())
+            .then(|| Document::from_type(&*state))
             .transpose()?;
-        let Some(content) = content.filter(|content| stored.is_changed(content)) else {
+        let Some(after) = after.filter(|after| stored.is_changed(after)) else {
             stored.keep(effects.jobs).await?;
             return Ok(result);
         };
-        // Without a tree, the store refuses the content anyway.
-        let tree = tree_of(&content);
-        let top = tree.as_ref().and_then(|tree| tree.root().child_at(0));
-        if let Some(Err(why)) = top.map(value_of::<A>) {
+        if let Some(Err(why)) = reload::<A>(&after) {
             return Err(refuse(&format!(
                 "has produced a state that could not be loaded again, so the previous state is kept: {why}"
             )));
         }
-        stored.save::<A>(content, tree, effects.jobs).await?;
+        stored.save::<A>(after, effects.jobs).await?;
         Ok(result)
     }
 }

@@ -1,20 +1,17 @@
 //! The state of a running actor in the store.
 
-use dhlrs_bag::{Bag, BagNode, Content, Edit, GuardedEdit, Precondition};
-use dhlrs_json::difference::{Difference, in_one};
+use dhlrs_bag::document::Document;
+use dhlrs_bag::{Edit, GuardedEdit, Precondition};
+use dhlrs_document::{Basis, StoredCopy};
 use dhlrs_path::Path;
-use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, Revision};
+use dhlrs_wire::Revision;
 
 use crate::actor::Actor;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::unknown_fields::{Declared, Merged, hash_of_content, tree_of};
-use crate::layout::{ACTORS, Key, content_of, only_if, set, value_of};
+use crate::layout::values::{setting, unordered_hash, updating};
+use crate::layout::{ACTORS, Key, only_if, value_of};
 use crate::lock::{Held, fenced_error};
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
-
-/// An actor state larger than this is sent whole, not as a difference. A state therefore cannot grow beyond the size of
-/// one write.
-const COMPARED_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 8 * 7;
 
 /// The path of an actor's state, and the lock that must be held to write the state. The saved tree is that of the local replica.
 pub(super) struct Stored {
@@ -25,9 +22,7 @@ pub(super) struct Stored {
     saved: Option<Revision>,
     /// The state before the current call, as this program serialises it. `None`: the state cannot be represented as a
     /// tree.
-    before: Option<Content>,
-    /// Whether the stored state differs from `before`, so that a save must merge them.
-    needs_merge: bool,
+    before: Option<Document>,
     /// Whether the state has a random default that no call has saved yet.
     has_random_default: bool,
     is_deleted: bool,
@@ -42,7 +37,6 @@ impl Stored {
             key,
             saved: None,
             before: None,
-            needs_merge: false,
             has_random_default: false,
             is_deleted: false,
         })
@@ -55,13 +49,12 @@ impl Stored {
         self.saved = node.map(|_| revision);
         let load = || node.map_or_else(|| Ok(A::default()), value_of);
         let state = load()?;
-        self.before = Content::from_type(&state).ok();
-        self.needs_merge = self.before != node.map(content_of);
-        if self.needs_merge {
+        self.before = Document::from_type(&state).ok();
+        if self.before != node.map(Document::of) {
             // A field's default may be random, such as a generated id, and would then differ at the actor's next host.
             // So load the state twice, and treat each field that differs as changed.
-            let again = Content::from_type(&load()?).ok();
-            if again.as_ref().map(hash_of_content) != self.before.as_ref().map(hash_of_content) {
+            let again = Document::from_type(&load()?).ok();
+            if again.as_ref().map(unordered_hash) != self.before.as_ref().map(unordered_hash) {
                 self.before = again;
                 self.has_random_default = true;
             }
@@ -69,7 +62,7 @@ impl Stored {
         Ok(state)
     }
 
-    pub(super) fn is_changed(&self, after: &Content) -> bool {
+    pub(super) fn is_changed(&self, after: &Document) -> bool {
         self.before.as_ref() != Some(after)
     }
 
@@ -103,11 +96,10 @@ impl Stored {
         Ok(())
     }
 
-    /// Saves the changes of a call with its jobs. `tree` holds `after`.
+    /// Saves the changes of a call with its jobs.
     pub(super) async fn save<A: Actor>(
         &mut self,
-        after: Content,
-        mut tree: Option<Bag>,
+        after: Document,
         mut edits: Vec<GuardedEdit>,
     ) -> Result<(), ClusterError> {
         let process = self.held.claim.process.clone();
@@ -125,30 +117,16 @@ impl Stored {
         let old = copy
             .stored_node(&self.path)
             .filter(|_| self.saved.is_some());
-        let merged = old.zip(self.before.as_ref()).filter(|_| self.needs_merge);
-        let merged =
-            merged.map(|(old, before)| Merged::of::<A>(old, before, &after, Declared::Patched));
-        let content = merged.as_ref().map_or(&after, |merged| &merged.content);
-        let needs_merge = merged.is_some() && *content != after;
-        if needs_merge {
-            tree = tree_of(content);
+        if let Some((old, before)) = old.zip(self.before.take()) {
+            let basis = Basis::seen_as::<A>(StoredCopy::of(old)?, before);
+            // The fence needs one more edit.
+            edits.extend(updating(&basis, &after, edits.len() + 1)?);
+        } else {
+            edits.push(setting(self.path.clone(), after.clone(), self.key.attributes()?).into());
         }
-        let differences = old
-            .zip(tree)
-            .and_then(|(old, tree)| self.differences(old, content, &tree));
-        // The fence, the precondition and the attributes need three more edits.
-        let differences =
-            differences.filter(|differences| edits.len() + differences.len() + 3 <= EDITS_MAX);
         drop(copy);
-        let whole = differences.is_none().then(|| content.clone());
-        edits.push(set(self.path.clone(), whole, Some(self.key.attributes()?)).into());
-        edits.extend(differences.into_iter().flatten());
         self.saved = Some(self.write(edits).await?);
-        if let Some(warning) = merged.and_then(|merged| merged.warning(&self.path)) {
-            process.warn(&warning);
-        }
         self.before = Some(after);
-        self.needs_merge = needs_merge;
         self.has_random_default = false;
         Ok(())
     }
@@ -165,7 +143,14 @@ impl Stored {
             ));
         }
         all.extend(edits);
-        let mut write = self.held.claim.process.first.store.transaction(all);
+        let mut write = self
+            .held
+            .claim
+            .process
+            .first
+            .store
+            .transaction(all)
+            .literal();
         if let Some(revision) = self.saved {
             write = write.guard(&self.path, revision);
         }
@@ -202,33 +187,6 @@ impl Stored {
         // The next check then looks only at later changes.
         self.saved = self.saved.and(Some(now));
         Ok(())
-    }
-
-    /// Returns the edits that turn the saved fields into the fields of `content`, which `tree` holds. `None`: the content must
-    /// be sent whole.
-    fn differences(
-        &self,
-        old: BagNode<'_>,
-        content: &Content,
-        tree: &Bag,
-    ) -> Option<Vec<GuardedEdit>> {
-        let Content::Branch(fields) = content else {
-            return None;
-        };
-        let has_overlay = || old.walk().any(|visited| visited.node.has_overlay());
-        if !old.is_bag() || has_overlay() || fields.encoded_bytes() > COMPARED_BYTES_MAX {
-            return None;
-        }
-        let difference = Difference::of(
-            (self.path.clone(), Some(old), tree.root().child_at(0)?),
-            false,
-            false,
-        )
-        .ok()?;
-        // The attributes of the actor's own bag node are not part of its state.
-        let mut edits = in_one(&difference.edits)?;
-        edits.retain(|guarded| !matches!(&guarded.edit, Edit::SetAttributes { path, .. } if *path == self.path));
-        Some(edits)
     }
 }
 

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{
-    BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Snapshot, Value,
-};
+use dhlrs_bag::document::Document;
+use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Snapshot, Value};
 use dhlrs_path::Path;
+use serde::Serialize;
 
 use crate::clock::timestamp_in;
 use crate::error::ClusterError;
 use crate::layout::job_ids::{JOB_ID, pointing};
-use crate::layout::{QUEUES, attributes, children, content_of, only_if, random_label, set};
+use crate::layout::values::setting;
+use crate::layout::{QUEUES, attributes, children, content_of, only_if, random_label};
 
 pub(crate) use dhlrs_store::cluster_layout::{DEAD, DELAYED, READY, READY_SINCE, TAKEN};
 
@@ -39,7 +40,7 @@ pub(crate) fn new_place(inside: &Path<'static>, bag: &str) -> Result<Path<'stati
 pub(crate) fn appending(
     queue: &Path<'_>,
     label: &str,
-    item: Content,
+    item: &impl Serialize,
     delay: Duration,
     id: Option<&str>,
 ) -> Result<GuardedEdit, ClusterError> {
@@ -50,7 +51,7 @@ pub(crate) fn appending(
     };
     notes.extend(id.map(|id| (JOB_ID, id.into())));
     let path = queue.child(bag)?.child(label)?;
-    let edit = set(path, Some(item), Some(attributes(notes)?));
+    let edit = setting(path, Document::from_type(item)?, attributes(notes)?);
     Ok(only_if(Precondition::Missing, edit))
 }
 

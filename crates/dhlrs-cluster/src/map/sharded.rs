@@ -4,7 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use dhlrs_bag::Content;
+use dhlrs_bag::document::Document;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -42,7 +42,7 @@ impl<K, V> ShardedMap<K, V> {
     /// As [`DHashMap::insert`](crate::DHashMap::insert). The revision belongs to the key's shard.
     pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert<false> {
         let key = self.first.key(&key);
-        Insert::new(self.place_of(&key), key, Content::from_type(&value))
+        Insert::new(self.place_of(&key), key, Document::from_type(&value))
     }
 
     /// As [`DHashMap::remove`](crate::DHashMap::remove).

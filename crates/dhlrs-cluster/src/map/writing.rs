@@ -3,7 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, Name, Precondition, TypedError, Value};
+use dhlrs_bag::document::Document;
+use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Precondition, TypedError, Value};
+use dhlrs_document::{Basis, StoredCopy};
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, Revision, RevisionFrom};
 use futures_util::future::BoxFuture;
@@ -13,8 +15,8 @@ use tokio::time::Instant;
 
 use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::unknown_fields::{Declared, Merged};
-use crate::layout::{EXPIRES, Key, content_of, has_expired, only_if, set, value_of};
+use crate::layout::values::{setting, updating};
+use crate::layout::{EXPIRES, Key, has_expired, only_if, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
@@ -60,14 +62,16 @@ impl Target {
         }
     }
 
-    async fn write(&self, edit: GuardedEdit) -> Result<Revision, ClusterError> {
-        let path = edit.edit.path().clone();
-        let edits = self.fences.iter().cloned().chain([edit]).collect();
+    /// The edits are literal: a key is a label, and a difference has its labels from a copy of the value.
+    async fn write(&self, edits: Vec<GuardedEdit>) -> Result<Revision, ClusterError> {
+        let (_, path) = self.key()?;
+        let edits = self.fences.iter().cloned().chain(edits).collect();
         let mut write = self
             .place
             .shard()
             .store
             .transaction(edits)
+            .literal()
             .timeout(self.timeout);
         if let Some(revision) = self.unchanged_since {
             write = write.guard(path, revision);
@@ -84,7 +88,7 @@ impl Target {
 #[must_use = "nothing is written until this is awaited"]
 pub struct Insert<const FENCES: bool = true> {
     target: Target,
-    content: Result<Content, TypedError>,
+    document: Result<Document, TypedError>,
     ttl: Option<Duration>,
     only_if_missing: bool,
 }
@@ -93,11 +97,11 @@ impl<const FENCES: bool> Insert<FENCES> {
     pub(super) fn new(
         place: MapPlace,
         key: Result<Key, ClusterError>,
-        content: Result<Content, TypedError>,
+        document: Result<Document, TypedError>,
     ) -> Self {
         Self {
             target: Target::new(place, key),
-            content,
+            document,
             ttl: None,
             only_if_missing: false,
         }
@@ -149,9 +153,11 @@ impl<const FENCES: bool> IntoFuture for Insert<FENCES> {
             if let Some(ttl) = self.ttl {
                 attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
             }
-            let edit = set(path, Some(self.content?), Some(attributes));
+            let edit = setting(path, self.document?, attributes);
             let precondition = self.only_if_missing.then_some(Precondition::Missing);
-            self.target.write(GuardedEdit { edit, precondition }).await
+            self.target
+                .write(vec![GuardedEdit { edit, precondition }])
+                .await
         })
     }
 }
@@ -196,7 +202,7 @@ impl<const FENCES: bool> IntoFuture for Remove<FENCES> {
             let (_, path) = self.0.key()?;
             match self
                 .0
-                .write(only_if(Precondition::Present, Edit::Remove { path }))
+                .write(vec![only_if(Precondition::Present, Edit::Remove { path })])
                 .await
             {
                 Err(error)
@@ -308,51 +314,41 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                 let (was_there, now) = (stored.is_some(), timestamp_in(Duration::ZERO));
                 let stored = stored.filter(|stored| ttl.is_none() || !has_expired(*stored, now));
                 let old: Option<V> = stored.map(value_of).transpose()?;
-                // Most values have only the fields of `V`, and need no merge.
-                let before = old.as_ref().and_then(|old| Content::from_type(old).ok());
-                let before = before
-                    .filter(|before| stored.is_some_and(|stored| content_of(stored) != *before));
-                let mut attributes = stored.map_or_else(
-                    || key.attributes(),
-                    |stored| Ok(stored.attributes().clone()),
-                )?;
-                let is_alive = stored.is_some();
-                let tree = before.is_some().then_some(tree);
+                let mut basis = None;
+                if let Some((stored, old)) = stored.zip(old.as_ref()) {
+                    basis = Some(Basis::new(StoredCopy::of(stored)?, old)?);
+                }
+                let has_ttl = stored.is_some_and(|stored| stored.attribute(EXPIRES).is_some());
+                drop(tree);
+                let mut attributes = Attributes::new();
                 if let Some((ttl, replaces)) = ttl
-                    && (replaces
-                        || !is_alive
-                        || attributes.get(EXPIRES).is_none() && !target.has_deadline().await?)
+                    && (replaces || basis.is_none() || !has_ttl && !target.has_deadline().await?)
                 {
                     attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
                 }
                 let new = change(old);
-                let mut content = new.as_ref().map(Content::from_type).transpose()?;
-                let mut warning = None;
-                let stored = tree.as_ref().and_then(|tree| tree.stored_node(&path));
-                if let (Some(stored), Some(before), Some(after)) = (stored, &before, &mut content) {
-                    let merged = Merged::of::<V>(stored, before, after, Declared::Rewritten);
-                    warning = merged.warning(&path);
-                    *after = merged.content;
-                }
-                drop(tree);
-                let edit = match (content, was_there) {
+                let document = new.as_ref().map(Document::from_type).transpose()?;
+                let edits = match (document, basis) {
                     (None, _) if !was_there || !removes => return Ok(None),
-                    (None, _) => Edit::Remove { path }.into(),
-                    (content, true) => set(path, content, Some(attributes)).into(),
-                    (content, false) => {
-                        only_if(Precondition::Missing, set(path, content, Some(attributes)))
+                    (None, _) => vec![Edit::Remove { path }.into()],
+                    (Some(document), Some(basis)) => {
+                        let mut edits = updating(&basis, &document, target.fences.len() + 1)?;
+                        edits.push(Edit::SetAttributes { path, attributes }.into());
+                        edits
+                    }
+                    (Some(document), None) => {
+                        attributes.merge(&key.attributes()?);
+                        let edit = setting(path, document, attributes);
+                        let precondition = (!was_there).then_some(Precondition::Missing);
+                        vec![GuardedEdit { edit, precondition }]
                     }
                 };
                 target.unchanged_since = was_there.then(|| revision.into());
-                match target.write(edit).await {
+                match target.write(edits).await {
                     Err(error)
                         if error.kind() == ClusterErrorKind::Conflict
                             && began.elapsed() < COMPUTE_TIME_MAX => {}
-                    written => {
-                        written?;
-                        warning.inspect(|warning| process.warn(warning));
-                        return Ok(new);
-                    }
+                    written => return written.map(|_| new),
                 }
             }
         })

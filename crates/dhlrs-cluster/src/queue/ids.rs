@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{Content, Edit, Precondition};
+use dhlrs_bag::{Edit, Precondition};
 
 use crate::arguments::Given;
 use crate::error::ClusterError;
@@ -38,13 +38,7 @@ impl<T> DQueue<T> {
         let id = Key::of_text(id).label;
         let entry = self.path.child(JOB_IDS)?.child(&id)?;
         let label = random_label()?;
-        let job = appending(
-            &self.path,
-            &label,
-            Content::from_type(&item)?,
-            delay,
-            Some(&id),
-        )?;
+        let job = appending(&self.path, &label, &item, delay, Some(&id))?;
         drop(item);
         let mut precondition = Precondition::Missing;
         loop {

@@ -78,7 +78,7 @@ async fn a_read_writes_nothing_and_is_never_outdated() {
     let store = lab[1].store();
     for title in ["Ulysses", "Beloved"] {
         store
-            .set(format!("{STATE}.books.0.title"), title)
+            .set_from(format!("{STATE}.books"), &json!([{ "title": title }]))
             .await
             .unwrap();
         assert_eq!(
@@ -102,24 +102,57 @@ async fn a_read_writes_nothing_and_is_never_outdated() {
 
 /// Beside `caption`, a new `sign` would be a duplicate field, and a removed one would come back.
 #[tokio::test(start_paused = true)]
-async fn a_merged_state_that_does_not_load_as_the_new_one_is_written_whole() {
-    for (sign, whole) in [
-        (
-            Some("maps"),
-            json!({ "books": [], "tags": [], "sign": "maps" }),
-        ),
-        (None, json!({ "books": [], "tags": [] })),
-    ] {
-        let lab = Lab::of_three().await;
-        lab[0]
-            .store()
-            .set(format!("{STATE}.caption"), "atlases")
-            .await
-            .unwrap();
-        let shelf = lab[0].spawn_actor::<Shelf>("s").await.unwrap();
-        shelf.put_sign(sign.map(Into::into)).await.unwrap();
-        assert_eq!(stored(&lab[0]).await, Some(whole));
-        assert_eq!(lab.reports("actors.Shelf.s was overwritten in full"), 1);
+async fn a_call_that_changes_a_field_under_its_alias_fails() {
+    let cluster = Cluster::for_test().await.unwrap();
+    let state = json!({ "caption": "atlases", "floor": 2 });
+    cluster.store().set_from(STATE, &state).await.unwrap();
+    let shelf = cluster.spawn_actor::<Shelf>("s").await.unwrap();
+    for sign in [Some("maps".to_owned()), None] {
+        let error = shelf.put_sign(sign).await.unwrap_err();
+        assert_eq!(error.kind(), ClusterErrorKind::BadValue);
+        assert_eq!(stored(&cluster).await.unwrap(), state);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn newer_fields_stay_with_an_edited_item_and_never_pass_to_a_new_one() {
+    let cluster = Cluster::for_test().await.unwrap();
+    let books = json!([
+        { "id": 1, "title": "Emma", "year": 1815 },
+        { "id": 2, "title": "Kim", "year": 1901 },
+    ]);
+    cluster
+        .store()
+        .set_from("actors.Catalogue.c.books", &books)
+        .await
+        .unwrap();
+    let catalogue = cluster.spawn_actor::<Catalogue>("c").await.unwrap();
+    catalogue.retitle_first_and_exchange_last().await.unwrap();
+    let books: Option<Json> = cluster
+        .store()
+        .get_into("actors.Catalogue.c.books")
+        .await
+        .unwrap();
+    let wanted = json!([{ "id": 1, "title": "EMMA", "year": 1815 }, { "id": 3, "title": "Kim" }]);
+    assert_eq!(books.unwrap(), wanted);
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Catalogue {
+    books: Vec<Entry>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    id: u8,
+    title: String,
+}
+
+#[actor(crate = dhlrs_cluster)]
+impl Catalogue {
+    fn retitle_first_and_exchange_last(&mut self) {
+        self.books[0].title.make_ascii_uppercase();
+        self.books[1].id = 3;
     }
 }
 

@@ -295,3 +295,30 @@ async fn keys_with_a_hash_map_cause_one_warning() {
         assert_eq!(lab.reports("BTreeMap"), warnings);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn values_and_jobs_keep_their_shapes() {
+    use serde_json::{Value as Json, json};
+
+    let cluster = dhlrs_cluster::Cluster::for_test().await.unwrap();
+    let map = cluster.dhashmap::<u8, Json>("shapes").await.unwrap();
+    let queue = cluster.dqueue::<Json>("shapes").await.unwrap();
+    let values = [
+        json!({"0": "lobby", "1": "offices"}),
+        json!([{"0": {}}, {"": 1, "a\nb": []}]),
+        json!({"0": {"a": 1}}),
+    ];
+    for (key, value) in (0..).zip(values) {
+        map.insert(key, &value).await.unwrap();
+        map.compute(9, |_| Some(value.clone())).await.unwrap();
+        for key in [key, 9] {
+            assert_eq!(map.get(key).await.unwrap().unwrap(), value);
+        }
+        queue.push(&value).await.unwrap();
+        let job = queue.take().await.unwrap();
+        assert_eq!(*job, value);
+        job.ack().await.unwrap();
+    }
+    map.remove(0).await.unwrap();
+    assert_eq!(map.keys().await.unwrap(), [9, 1, 2]);
+}

@@ -170,25 +170,20 @@ async fn stored_actors_without_a_host_are_a_problem_until_their_name_is_fixed() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn compute_keeps_unknown_fields_or_warns() {
+async fn compute_keeps_unknown_fields_and_refuses_to_guess_their_item() {
     #[derive(serde::Serialize, serde::Deserialize)]
     struct Order {
         #[serde(default)]
         count: u8,
-        #[serde(default, skip_serializing, rename = "legacy")]
-        _legacy: u8,
         lines: Vec<old::Till>,
     }
     let lab = Lab::of_three().await;
     let new = lab[0].dhashmap::<u8, Json>("orders").await.unwrap();
     let old = lab[0].dhashmap::<u8, Order>("orders").await.unwrap();
     let line = |sold: u8| json!({ "sold": sold, "tips": sold });
-    new.insert(
-        1,
-        json!({ "mail": "a", "legacy": 3, "lines": [line(1), line(2)] }),
-    )
-    .await
-    .unwrap();
+    new.insert(1, json!({ "mail": "a", "lines": [line(1), line(2)] }))
+        .await
+        .unwrap();
     let change = async |change: fn(&mut Vec<old::Till>)| {
         old.compute(1, |order| {
             order.map(|mut order| {
@@ -197,19 +192,13 @@ async fn compute_keeps_unknown_fields_or_warns() {
             })
         })
         .await
-        .unwrap();
-        (
-            new.get(1).await.unwrap().unwrap(),
-            lab.reports("overwritten"),
-        )
+        .map(drop)
     };
-    let reversed = json!({ "count": 0, "mail": "a", "lines": [line(2), line(1)] });
-    assert_eq!(change(|lines| lines.reverse()).await, (reversed, 0));
-    let replaced = json!({ "count": 0, "mail": "a", "lines": [{ "sold": 9 }] });
-    assert_eq!(
-        change(|lines| *lines = vec![old::Till { sold: 9 }]).await,
-        (replaced, 1)
-    );
+    let reversed = json!({ "mail": "a", "lines": [line(2), line(1)] });
+    change(|lines| lines.reverse()).await.unwrap();
+    let guess = change(|lines| lines[0] = old::Till { sold: 9 }).await;
+    assert_eq!(guess.unwrap_err().kind(), ClusterErrorKind::BadValue);
+    assert_eq!(new.get(1).await.unwrap().unwrap(), reversed);
     assert!(old.update(1, |_| None).await.unwrap().is_none());
     assert!(new.contains_key(1).await.unwrap());
 }
