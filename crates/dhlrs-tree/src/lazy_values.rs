@@ -160,7 +160,7 @@ impl LazyValues {
         self.materialised.extend(new);
     }
 
-    fn now(&self) -> Time {
+    pub(crate) fn now(&self) -> Time {
         Time {
             wall_ms: 0,
             monotonic_ms: u64::try_from((self.clock)().as_millis()).unwrap_or(u64::MAX),

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::{
-    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Snapshot, SubscriberId, Tree, Value,
-    marks,
+    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Op, Snapshot, SubscriberId, Tree,
+    Value, marks,
 };
+use dhlrs_document::{Context, LabelSeed, plan};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
 use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Subscription, Triggers};
@@ -108,11 +109,7 @@ impl ReactiveTree {
         path: &str,
         value: &T,
     ) -> Result<(), TreeError> {
-        let base: Path<'_> = path.parse()?;
-        self.set(
-            path,
-            Content::from_type(value).map_err(|error| error.below(&base))?,
-        )
+        self.edit(Edit::set_from(path.parse()?, value)?)
     }
 
     /// Removes a bag node and its descendants, or an attribute with `path?a`. A missing target is no error.
@@ -136,9 +133,7 @@ impl ReactiveTree {
 
     /// Applies any other edit, such as a move.
     pub fn edit(&mut self, edit: impl Into<GuardedEdit>) -> Result<(), TreeError> {
-        let edit = edit.into();
-        refuse_item(&self.bag, edit.edit.path())?;
-        self.apply(&edit, Meta::default())?;
+        self.apply(&edit.into(), Meta::default())?;
         self.notify();
         Ok(())
     }
@@ -255,22 +250,39 @@ impl ReactiveTree {
     }
 
     fn apply(&mut self, guarded: &GuardedEdit, meta: Meta) -> Result<(), TreeError> {
-        let bound = self.lazy.bound();
         if let Edit::Invalidate { path } = &guarded.edit
-            && bound.of_missing_alone(&self.bag, path)
+            && self.lazy.bound().of_missing_alone(&self.bag, path)
         {
             let mut outputs = Vec::new();
             self.lazy.invalidate_missing(path, &mut outputs);
             self.show(outputs);
             return Ok(());
         }
-        bound.check(&self.bag, &guarded.edit)?;
-        let ops = self.bag.order(guarded).map_err(TreeError::refused)?;
+        let context = Context {
+            seed: LabelSeed {
+                wall_ms: self.lazy.now().monotonic_ms,
+                ..LabelSeed::default()
+            },
+            ..Context::default()
+        };
+        let plan =
+            plan(&self.bag, std::slice::from_ref(guarded), &context).map_err(TreeError::refused)?;
+        if !plan.adds.is_empty() {
+            return Err(TreeError::refused("a tree has no counters: set the sum"));
+        }
         let revision = self.bag.revision() + 1;
-        let mut lost = Lost::default();
-        let list = lost.apply(&mut self.bag, &ops, revision);
-        if let Edit::Materialise { .. } = guarded.edit {
-            self.lazy.note_materialised(&self.bag, &ops);
+        let before = (plan.edits.len() > 1).then(|| self.bag.clone());
+        let (mut lost, mut list) = (Lost::default(), Vec::new());
+        for (_, guarded) in &plan.edits {
+            let ops = self.order(guarded).inspect_err(|_| {
+                if let Some(before) = &before {
+                    self.bag = before.clone();
+                }
+            })?;
+            list.extend(lost.apply(&mut self.bag, &ops, revision));
+            if let Edit::Materialise { .. } = guarded.edit {
+                self.lazy.note_materialised(&self.bag, &ops);
+            }
         }
         let changes = Changes {
             meta: Meta { revision, ..meta },
@@ -280,6 +292,11 @@ impl ReactiveTree {
         let inside = lost.inside(&changes, &self.bag);
         self.unseen.push_back((changes, inside));
         Ok(())
+    }
+
+    fn order(&self, guarded: &GuardedEdit) -> Result<Vec<Op>, TreeError> {
+        self.lazy.bound().check(&self.bag, &guarded.edit)?;
+        self.bag.order(guarded).map_err(TreeError::refused)
     }
 
     /// Shows the results of resolvers as overlays.

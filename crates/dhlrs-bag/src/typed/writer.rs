@@ -449,7 +449,14 @@ impl ser::SerializeMap for Children<'_> {
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), TypedError> {
         match self.key.take() {
-            Some(label) => self.rows.child(self.at, &label, value),
+            Some(label) => {
+                // Without the mark, a map with the keys 0, 1, 2 … would read as a list.
+                if let Some(map) = self.rows.rows.get_mut(self.at).filter(|_| label == "0") {
+                    let mark = marks::attribute(marks::SHAPE, Shape::Object.name());
+                    map.attributes.merge(&mark);
+                }
+                self.rows.child(self.at, &label, value)
+            }
             None => Err(ser::Error::custom(
                 "a map value was serialized before its key",
             )),

@@ -110,6 +110,38 @@ fn a_path_reads_an_item_of_a_list_of_scalars() {
 }
 
 #[test]
+fn an_item_of_a_list_of_scalars_is_removed_by_its_position() {
+    let mut tree = tree();
+    tree.set_from("recent", &["a", "b"]).unwrap();
+    tree.remove("recent.0").unwrap();
+    assert_eq!(tree.get_into("recent").unwrap(), Some(["b".to_owned()]));
+}
+
+#[test]
+fn a_written_list_stays_a_list_and_an_object_stays_an_object() {
+    let mut tree = tree();
+    tree.set_from("main", &window(800)).unwrap();
+    let tab = |title: &str| Tab {
+        title: title.into(),
+    };
+    tree.set_from("main.tabs.1", &tab("b")).unwrap();
+    tree.remove("main.tabs.0").unwrap();
+    assert_eq!(tree.get("main.tabs.0.title").unwrap(), Some("b".into()));
+    let named = tree.set("main.tabs.title", "c").unwrap_err();
+    assert_eq!(named.kind(), TreeErrorKind::Refused);
+    assert_eq!(tree.get_into("main.tabs").unwrap(), Some(vec![tab("b")]));
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Floors {
+        Named(BTreeMap<String, Tab>),
+    }
+    let floors = Floors::Named([("0".to_owned(), tab("lobby"))].into());
+    tree.set_from("floors", &floors).unwrap();
+    assert_eq!(tree.get_into("floors").unwrap(), Some(floors));
+}
+
+#[test]
 fn a_path_below_a_resolver_invalidates_its_result() {
     let (mut tree, mut widths) = (tree(), 1..);
     tree.resolve("next", Duration::MAX, move |_| {
