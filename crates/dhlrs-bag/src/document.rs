@@ -5,6 +5,7 @@
 mod action;
 #[cfg(feature = "serde")]
 mod encoding;
+mod import;
 #[cfg(feature = "json")]
 mod json;
 #[cfg(feature = "serde")]
@@ -15,6 +16,7 @@ use dhlrs_path::DEPTH_MAX;
 use crate::fit::check_value;
 use crate::{BagNode, EditErrorKind, List, Text, VALUE_BYTES_MAX, Value, marks};
 pub use action::{Action, NewItem, Placement};
+pub use import::{ImportForm, ImportMode, ImportPart, ImportRules};
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
 #[derive(Clone, Debug, PartialEq, Eq)]

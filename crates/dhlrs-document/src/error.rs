@@ -28,6 +28,10 @@ pub enum PlanErrorKind {
     HasChildren,
     /// The stored content does not fit the writer's Rust type.
     WrongType,
+    /// An import would overwrite other data.
+    Exists,
+    /// An import has removed as many bag nodes as one write may, and must be repeated.
+    Unfinished,
 }
 
 impl PlanErrorKind {

@@ -36,6 +36,7 @@ mod difference;
 mod digest;
 mod error;
 mod files;
+mod import;
 mod item_matcher;
 mod items;
 mod labels;
@@ -52,6 +53,10 @@ pub use context::Context;
 pub use difference::changed_attributes;
 pub use error::{PlanError, PlanErrorKind};
 pub use files::{attached_hashes, blob_of};
+pub use import::{
+    ImportPlan, LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, label_by_key,
+    plan_import,
+};
 pub use item_matcher::sources;
 pub use labels::{LabelSeed, RULES, first_label, label_of};
 pub use planner::{Plan, check_edit, plan, position_at};

@@ -12,6 +12,7 @@ use dhlrs_path::{Path, Step};
 use crate::Context;
 use crate::content::{Writer, by_labels};
 use crate::error::{PlanError, PlanErrorKind};
+use crate::import::{self, ImportPlan};
 use crate::items::{self, list_mark, marking, opening};
 use crate::labels::UniqueLabels;
 use crate::patch::patch;
@@ -35,6 +36,8 @@ pub struct Plan<'a> {
     pub item: Option<Path<'static>>,
     /// The steps that a batch has left out.
     pub skipped: Vec<PlanError>,
+    /// The number of bag nodes of an import that are left out, beyond one for each error in `skipped`.
+    pub skipped_below: u64,
 }
 
 impl Plan<'_> {
@@ -311,7 +314,13 @@ impl<'a> Planner<'a, '_> {
         precondition.map_or(Ok(()), |condition| self.require(path, condition))?;
         let tree = self.fork.tree();
         let mut writer = Writer::new(tree, self.style);
+        let mut import = ImportPlan::default();
         match action {
+            Action::Import(part) => {
+                import = import::plan_step(tree, path, part)?;
+                writer.edits = std::mem::take(&mut import.edits);
+                writer.updated.push(path.clone());
+            }
             Action::Set(document, placement) if place.appends && placement.position.is_none() => {
                 let mut placement = placement.clone();
                 placement.position = Some(Position::Last);
@@ -378,6 +387,25 @@ impl<'a> Planner<'a, '_> {
         }
         self.push_all(edits);
         self.mark_objects(place.objects);
+        self.finish_import(import)
+    }
+
+    /// Attaches the files of an import, and reports the branches that it leaves out. Only a batch can leave any out.
+    fn finish_import(&mut self, mut import: ImportPlan) -> Result<(), PlanError> {
+        for (path, description) in import.files {
+            let attached = self.document(&path, &Action::set(description), None);
+            import
+                .skipped
+                .extend(attached.err().map(|error| (1, error)));
+        }
+        for (nodes, error) in import.skipped {
+            if !self.style.context.is_batch {
+                return Err(error);
+            }
+            self.plan.skipped_below += nodes - 1;
+            let step = self.step;
+            self.plan.skipped.push(PlanError { step, ..error });
+        }
         Ok(())
     }
 

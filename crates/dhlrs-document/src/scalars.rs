@@ -20,6 +20,9 @@ pub(crate) fn with_stored_type(value: &Value, stored: Option<&Value>, is_typed: 
         (Value::Text(text), Some(Value::Timestamp(_))) => {
             text.as_str().parse().ok().map(Value::Timestamp)
         }
+        (Value::Text(text), Some(stored @ Value::Float(number))) if !number.is_finite() => {
+            (stored.to_string() == text.as_str()).then(|| stored.clone())
+        }
         // Many words are valid base64, so only the stored bytes themselves are recognised.
         (Value::Text(text), Some(bytes @ Value::Bytes(_))) => {
             let tagged = format!(r#"{{"$b64":"{}"}}"#, text.as_str());

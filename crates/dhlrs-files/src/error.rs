@@ -50,6 +50,9 @@ pub enum FileErrorKind {
     Unfit,
     /// A dry run found that the file has a bag at a path where the store has a value.
     BagOverValue,
+    /// The top level of the file cannot be merged with the stored data: one is a list and the other is an object, or
+    /// rows without a key differ from the stored rows.
+    OtherData,
     /// The import was written, but a merge policy kept a different value from the imported value.
     ImportOverruled,
     /// Other writers have changed the bag during each attempt to compare and write it.

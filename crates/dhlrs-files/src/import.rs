@@ -1,6 +1,5 @@
 //! Reads a file into a bag.
 
-mod alignment;
 pub(crate) mod batch;
 mod cell;
 pub(crate) mod column_type;
@@ -9,15 +8,13 @@ mod displaced;
 mod document;
 mod dotenv;
 pub(crate) mod form;
-mod item_matcher;
 mod odd_rows;
+mod parts;
 mod properties;
 mod reading;
-mod record;
 pub(crate) mod report;
 mod settings;
 mod splitter;
-mod subtree;
 mod table;
 mod titles;
 #[cfg(feature = "toml")]
@@ -50,8 +47,8 @@ use crate::progress::Progress;
 ///
 /// By default, the file is merged with the bag, batch by batch, so an interrupted import can be
 /// repeated. [`replace`](Self::replace), [`if_missing`](Self::if_missing) and
-/// [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each. The
-/// items of a list are merged by position, and keep their labels.
+/// [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
+/// Objects are merged, and lists are replaced. An item that stays keeps its label.
 #[derive(Debug)]
 #[must_use = "nothing is imported without `read` or `read_file`"]
 pub struct Import {
@@ -119,7 +116,7 @@ impl Import {
         self
     }
 
-    /// Labels records by this field, dotted path or column, and XML elements by this attribute. By default, records are numbered.
+    /// Labels records by this field, dotted path or column, and XML elements by this attribute. By default, records form a list.
     pub fn key(mut self, field: impl Into<String>) -> Self {
         self.options.key = Some(field.into());
         self

@@ -40,10 +40,6 @@ pub enum FileNote {
         /// The number of further labels.
         others: u64,
     },
-    /// This many numbered records were merged into existing records with the same number.
-    RecordsMerged(u64),
-    /// Records were numbered in a replicated store, where another replica may give the same numbers to other records.
-    NumberedInReplica,
     /// The file is valid UTF-8 and was read as such, although it declares this encoding.
     Misdeclared(TextEncoding),
     /// This many attachments were removed, because the file lacks them.
@@ -114,18 +110,6 @@ impl fmt::Display for FileNote {
                 }
                 f.write_str(", because a replicated store reserves labels of the form label~ID for conflicts")
             }
-            Self::RecordsMerged(1) => {
-                f.write_str("1 record was merged into the existing one with the same number")
-            }
-            Self::RecordsMerged(many) => write!(
-                f,
-                "{many} records were merged into existing ones with the same number"
-            ),
-            Self::NumberedInReplica => write!(
-                f,
-                "the records got the labels 0, 1, 2 and so on: if another replica gives the same number to another \
-                 record, the two records are merged"
-            ),
             Self::Misdeclared(declared) => write!(
                 f,
                 "the text is valid UTF-8 and is read as such, although it declares {}",

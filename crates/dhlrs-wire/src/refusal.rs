@@ -332,6 +332,8 @@ impl From<dhlrs_document::PlanError> for Refusal {
             Kind::TooLarge => RefusalKind::TooLarge,
             Kind::PreconditionFailed => RefusalKind::PreconditionFailed,
             Kind::ResolverGuard => RefusalKind::ResolverGuard,
+            Kind::Exists => RefusalKind::Exists,
+            Kind::Unfinished => RefusalKind::Overloaded,
             Kind::HasChildren => return Self::bag_with_nodes(error.message),
         };
         Self::new(kind, error.message)

@@ -2,7 +2,7 @@
 
 use dhlrs_path::Path;
 
-use super::Document;
+use super::{Document, ImportPart};
 use crate::fit::{check_attributes, check_rows, check_value};
 use crate::marks::Shape;
 use crate::{Attributes, Content, EditErrorKind, Label, Position, Value};
@@ -47,6 +47,8 @@ pub enum Action {
     Add(Value),
     /// Changes nothing, and is refused if the bag node is a bag with children.
     RequireNoChildren,
+    /// Merges the objects of a part of a file, and replaces its lists.
+    Import(ImportPart),
 }
 
 impl Action {
@@ -104,6 +106,8 @@ impl Action {
                 NewItem::Content(Content::Value(value)) => check_value(value),
                 NewItem::Content(Content::Branch(branch)) => check_rows(branch),
             },
+            // A store skips a row that is too large, and writes the others.
+            Self::Import(_) => Ok(()),
             Self::Add(amount) => check_value(amount),
             Self::Move { .. } | Self::RequireNoChildren => Ok(()),
         }

@@ -264,7 +264,7 @@ pub struct TransactionArgs {
 /// Arguments of `import`.
 #[derive(Debug, clap::Args)]
 pub struct ImportArgs {
-    /// The bag to import into; the file is merged into its existing content
+    /// The bag to import into; objects are merged into its content, and lists are replaced
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
     /// The file; - reads stdin
@@ -275,8 +275,8 @@ pub struct ImportArgs {
     pub format: Option<ImportFormat>,
     /// Uses this field, column or XML attribute as the label of each record
     ///
-    /// If a record has no field with this name, FIELD is read as a path within the record, e.g. state.id. By default, records are
-    /// labelled 0, 1, 2 and so on.
+    /// If a record has no field with this name, FIELD is read as a path within the record, e.g. state.id. By default, the records
+    /// form a list.
     #[arg(long, value_name = "FIELD")]
     pub key: Option<String>,
     /// Replaces the bag's content: also removes bag nodes that are not in the file

@@ -33,6 +33,10 @@ fn of_kind(error: &FileError) -> Option<Failure> {
             BadInput,
             "--replace makes the store equal to the file; --replace --dry-run shows the differences",
         ),
+        Kind::OtherData => (
+            BadInput,
+            "--key FIELD matches records by a field, and --replace makes the store equal to the file",
+        ),
         Kind::ImportOverruled => (
             Refused(RefusalKind::Invalid),
             "a merge policy keeps a different value at that path: `dhlrs policy list` shows the policies, and \

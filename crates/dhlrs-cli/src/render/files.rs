@@ -40,14 +40,6 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
             "import to another address to keep the existing data",
         ),
         FileNote::ImportRelabelled { .. } => ("relabelled", "`dhlrs rename` changes the label"),
-        FileNote::RecordsMerged(_) => (
-            "laid_over",
-            "to match records by a field instead, use --key FIELD in every import, including the first",
-        ),
-        FileNote::NumberedInReplica => (
-            "numbered_in_replica",
-            "label the records by a field with --key FIELD, or add each new record with `dhlrs append`",
-        ),
         FileNote::Misdeclared(declared) => (
             "encoding",
             &*format!(
@@ -166,16 +158,6 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "yaml_number",
             "write a number in plain decimal digits, or put the text in quotes",
         ),
-        DoubtKind::ItemsKept => ("items_kept", "--replace removes the extra items"),
-        DoubtKind::AttachmentPassed => (
-            "attachment_passed",
-            "--replace matches the items of a list by their ids",
-        ),
-        DoubtKind::ApostropheKept => (
-            "apostrophe_kept",
-            "if the apostrophe is not part of the text, remove it and import again",
-        ),
-        DoubtKind::DottedField => ("dotted_field", "to add nested fields, import JSON"),
         DoubtKind::RepeatedName => (
             "repeated_name",
             "the last value is imported; remove the other assignments",

@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use dhlrs::files::{DoubtKind, Export, FileNote, Import, OutputFormat};
+use dhlrs::files::{Export, Import, OutputFormat};
 use dhlrs::{Content, Decimal, Edit, Error, Node, Note, Position, StoreHandle, View, WriteOutcome};
 use dhlrs_bag::{GuardedEdit, Label, Precondition};
 use dhlrs_process_testkit::PATIENCE;
@@ -110,14 +110,9 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
                 .read(Cursor::new(value.to_string()))
                 .await
                 .unwrap();
-            Ok(Json::from_iter(report.notes.iter().map(
-                |note| match note {
-                    FileNote::Doubt(doubt) if doubt.kind == DoubtKind::ItemsKept => {
-                        "items_kept".to_owned()
-                    }
-                    other => other.to_string(),
-                },
-            )))
+            Ok(Json::from_iter(
+                report.notes.iter().map(ToString::to_string),
+            ))
         }
         Op::Export => {
             let export = Export::new(store, path)

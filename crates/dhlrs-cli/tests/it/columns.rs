@@ -41,7 +41,7 @@ fn whole_numbers_with_a_point_are_ints_only_on_request() {
         desk.import(
             "t.csv",
             "k,v\na,12.0\n",
-            &format!("//main/t --types {types}"),
+            &format!("//main/t --replace --types {types}"),
         )
         .ok();
         assert_eq!(desk.typed("//main/t.0.v"), typed);

@@ -293,15 +293,13 @@ fn an_empty_node_gets_its_content_from_a_later_document() {
         import(&world, &server, &at("days"), "monday.json", monday);
         let tuesday = r#"[{"boat":"Mira","loads":[{"t":4},{"t":5}]},{"boat":"Ola","loads":[]}]"#;
         import(&world, &server, &at("days"), "tuesday.json", tuesday);
-        let both =
-            r#"[{"boat":"Mira","loads":[{"t":4},{"t":5}]},{"boat":"Ola","loads":[{"t":1}]}]"#;
-        let both: serde_json::Value = serde_json::from_str(both).unwrap();
-        assert_eq!(shown("days"), both, "{store}");
-        // A file that contains only an empty list removes nothing either.
-        import(&world, &server, &at("days"), "none.json", "[]");
-        assert_eq!(shown("days"), both, "{store}");
+        let tuesday: serde_json::Value = serde_json::from_str(tuesday).unwrap();
+        assert_eq!(shown("days"), tuesday, "{store}");
+        // An empty list replaces a list, but no object.
         import(&world, &server, store, "none.json", "[]");
-        assert_eq!(shown("days"), both, "{store}");
+        assert_eq!(shown("days"), tuesday, "{store}");
+        import(&world, &server, &at("days"), "none.json", "[]");
+        assert_eq!(shown("days"), serde_json::json!([]), "{store}");
 
         import(
             &world,

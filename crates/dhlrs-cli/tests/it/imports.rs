@@ -33,40 +33,24 @@ fn a_branch_replaced_by_a_value_is_reported() {
 }
 
 #[test]
-fn numbered_records_that_collide_with_others_are_reported() {
+fn a_table_without_a_key_overwrites_no_other_rows() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    let told = |count: &str| {
-        format!(
-            "note: {count} with the same number; to match records by a field instead, use --key FIELD in every import, including the first\n"
-        )
-    };
-    let boats = r#"[{"boat":"Mira"},{"boat":"Ola"},{"boat":"Ida"}]"#;
+    let boats = r#"[{"boat":"Mira"},{"boat":"Ola"}]"#;
     assert_eq!(import(&world, &server, boats, &[]).err, "");
-    let tuesday = r#"[{"boat":"Ola"},{"boat":"Ida"}]"#;
-    let done = import(&world, &server, tuesday, &[]);
-    assert_eq!(done.err, told("2 records were merged into existing ones"));
-    let table = world.file("boats.csv", "boat\nOla\n");
+    let table = world.file("boats.csv", "boat\nIda\n");
     let words = ["import", "//main/day", text(&table)];
-    let done = server.dhlrs(&world, &words);
-    assert_eq!(done.err, told("1 record was merged into the existing one"));
-    let done = import(&world, &server, r#"[{"boat":"Ola"}]"#, &["--key", "boat"]);
-    assert_eq!(done.err, "");
-
-    // The lists of a document, but not those in its records.
-    let lists = r#"{"log":[{"n":1}],"crew":{"a":[{"n":1,"l":[[1],[2]]},{"n":2}]},"new":[{"n":3}]}"#;
-    import(&world, &server, &lists.replace("new", "old"), &[]);
-    let done = import(&world, &server, lists, &[]);
-    assert_eq!(done.err, told("3 records were merged into existing ones"));
-    // Nor do other numeric labels cause a note.
-    let years = r#"{"log":[{"n":1}],"years":{"2020":{"n":1},"2021":{"n":2}}}"#;
-    let many = r#"{"log":[{"n":1},{"n":2},{"n":3}]}"#;
-    import(&world, &server, many, &[]);
-    let done = import(&world, &server, years, &[]);
-    assert_eq!(done.err, told("1 record was merged into the existing one"));
+    let refused = server.dhlrs(&world, &words).fails(2);
+    assert!(
+        refused.contains("--key") && refused.contains("--replace"),
+        "{refused}"
+    );
+    server
+        .dhlrs(&world, &[&words[..], &["--key", "boat"]].concat())
+        .ok();
     assert_eq!(
-        import(&world, &server, r#"{"7":{"n":1},"log":[5]}"#, &[]).code,
-        0
+        server.dhlrs(&world, &["get", "//main/day.2.boat"]).ok(),
+        "Ida\n"
     );
 }
 
@@ -110,8 +94,8 @@ fn a_file_that_only_begins_as_a_value_takes_nothing_away() {
     assert_eq!(shown, "4\n");
 
     let tags = world.file("tags.txt", "\"tag\"|\"name\"\n\"k1\"|\"Ana\"\n");
-    let words = ["import", "//main/day", text(&tags)];
+    let words = ["import", "//main/tags", text(&tags)];
     server.dhlrs(&world, &words).ok();
-    let shown = server.dhlrs(&world, &["get", "//main/day.0.name"]).ok();
+    let shown = server.dhlrs(&world, &["get", "//main/tags.0.name"]).ok();
     assert_eq!(shown, "Ana\n");
 }

@@ -254,12 +254,6 @@ fn mistakes_say_what_to_do() {
             .fails(3)
             .contains("policy `maximum`")
     );
-
-    let records = br#"[{"id":"a"},{"id":"b"}]"#;
-    let import = |words: &[&str]| world.dhlrs_with(&node.words(words), records).err;
-    assert!(import(&["import", "//field/list", "-"]).contains("dhlrs append"));
-    assert_eq!(import(&["import", "//field/keyed", "-", "--key", "id"]), "");
-    assert_eq!(import(&["import", "//main/list", "-"]), "");
 }
 
 #[test]

@@ -260,7 +260,7 @@ fn removed_attachments_are_counted() {
     desk.world.file("p.jpg", "bytes");
     desk.import("a.json", r#"{"w":{"m":1}}"#, "//main/wells")
         .ok();
-    desk.run("attach //main/wells.w p.jpg").ok();
+    desk.run("attach //main/wells.w.photo p.jpg").ok();
     says(
         &desk.import("a.json", r#"{"w":{"m":1}}"#, "//main/wells --replace"),
         0,

@@ -5,17 +5,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dhlrs_bag::{Label, Row, Value};
+use dhlrs_bag::{Label, Row};
+use dhlrs_document::exported_file_name;
 use dhlrs_node::{BlobHash, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::RefusalKind;
 
 use crate::error::{FileError, FileErrorKind};
-
-/// The number of hex digits of the hash that prefix a file name.
-const HASH_DIGITS: usize = 16;
-/// The number of bytes kept from the end of a user's file name.
-const NAME_BYTES_MAX: usize = 100;
 
 /// Collects the attachments of rows in pre-order.
 #[derive(Debug)]
@@ -39,7 +35,7 @@ impl Attachments {
     pub(super) fn row(&mut self, row: &Row) {
         self.above.truncate(usize::from(row.depth));
         self.above.push(row.label.clone());
-        if let Some(file) = file_name(row).zip(hash(row)) {
+        if let Some(file) = exported_file_name(&row.attributes).zip(hash(row)) {
             self.files.entry(file).or_insert_with(|| self.above.clone());
         }
     }
@@ -86,25 +82,6 @@ impl Attachments {
         }
         Ok(missing)
     }
-}
-
-/// Returns the name of the exported file. The hash prefix prevents a user-supplied name from being treated as a hidden
-/// file, a device, an option or a formula, and from colliding with another file.
-pub(crate) fn file_name(row: &Row) -> Option<String> {
-    let hash = hash(row)?.to_string();
-    let given = row
-        .attributes
-        .get("file")
-        .and_then(Value::as_text)
-        .unwrap_or_default();
-    let last = given.rsplit(['/', '\\']).next()?;
-    let safe = last.replace(
-        |c: char| !c.is_alphanumeric() && !matches!(c, '.' | '-'),
-        "_",
-    );
-    let end = &safe[safe.ceil_char_boundary(safe.len().saturating_sub(NAME_BYTES_MAX))..];
-    let name = format!("{}-{end}", hash.get(..HASH_DIGITS)?);
-    Some(name.trim_end_matches(['.', '-']).to_owned())
 }
 
 fn hash(row: &Row) -> Option<BlobHash> {

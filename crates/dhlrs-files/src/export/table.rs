@@ -6,23 +6,18 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 
-use dhlrs_bag::formats::{CSV_ROW_BYTES_MAX, value_to_json};
+use dhlrs_bag::formats::CSV_ROW_BYTES_MAX;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, Label, Row, Value};
+use dhlrs_document::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name};
 use dhlrs_path::Path;
 
 use super::ExportOptions;
-use super::attachments::file_name;
 use super::record::{RECORD_BYTES_MAX, by_places};
 use crate::error::{FileError, FileErrorKind};
 
 /// The column limit of spreadsheets, minus the label column.
 const COLUMNS_MAX: usize = 16_383;
-
-/// The name of the label column.
-pub(crate) const LABEL_COLUMN: &str = "label";
-/// The name of the column for children that are plain values instead of records.
-pub(crate) const VALUE_COLUMN: &str = "value";
 
 /// A record in the spool: its label, and the index and the text of each cell.
 type Record = (String, Vec<(usize, String)>);
@@ -144,7 +139,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
             self.end_record()?;
             self.above = vec![row.label.clone()];
         }
-        let is_file = self.style.names_files && file_name(&row).is_some();
+        let is_file = self.style.names_files && exported_file_name(&row.attributes).is_some();
         let is_shown = |name: &str| {
             name != marks::KEY && marks::ALL.contains(&name)
                 || is_file && ["blob", "file", "mime", "size"].contains(&name)
@@ -176,7 +171,8 @@ impl<S: Read + Write + Seek> TableWriter<S> {
             return Ok(());
         };
         let column = self.column()?;
-        let file = file_name(row).filter(|_| self.style.names_files && value.is_null());
+        let file = exported_file_name(&row.attributes)
+            .filter(|_| self.style.names_files && value.is_null());
         let cell = file.unwrap_or_else(|| self.changes.cell(value, self.style.has_decimal_comma));
         self.is_ascii &= cell.is_ascii();
         self.record_bytes += cell.len();
@@ -295,22 +291,15 @@ impl<S: Read + Write + Seek> TableWriter<S> {
 
 impl TableChanges {
     pub(crate) fn cell(&mut self, value: &Value, has_decimal_comma: bool) -> String {
+        let text = cell_text(value, has_decimal_comma);
         match value {
-            Value::Null => String::new(),
-            Value::List(_) => value_to_json(value),
-            Value::Float(number) if !number.is_finite() => {
-                self.guarded(&value.to_string()).into_owned()
-            }
-            Value::Float(_) | Value::Decimal(_) if has_decimal_comma => {
-                value.to_string().replace('.', ",")
-            }
+            Value::Float(number) if !number.is_finite() => self.guarded(&text).into_owned(),
             Value::Text(_) | Value::Bytes(_) => {
-                let text = value.to_string();
                 self.pointed +=
                     u64::from(has_decimal_comma && text.contains('.') && is_number(&text));
                 self.guarded(&text).into_owned()
             }
-            _ => value.to_string(),
+            _ => text,
         }
     }
 
@@ -320,20 +309,8 @@ impl TableChanges {
         if is_negative_number(text) {
             return text.into();
         }
-        let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
         let mut guarded = String::new();
-        for (at, part) in text
-            .split_inclusive([';', ',', '\t', '\r', '\n'])
-            .enumerate()
-        {
-            let is_formula = match at {
-                0 => text
-                    .trim_start_matches(is_blank)
-                    .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']),
-                _ => part
-                    .trim_start_matches(|c| is_blank(c) || c == '"')
-                    .starts_with('='),
-            };
+        for (part, is_formula) in formula_parts(text) {
             guarded.extend(is_formula.then_some('\''));
             guarded.push_str(part);
         }
@@ -345,7 +322,37 @@ impl TableChanges {
     }
 }
 
-pub(crate) fn dotted(field: &[Label]) -> String {
+/// The inverse of [`TableChanges::guarded`]. `None`: the text has no apostrophe that guards a formula.
+pub(crate) fn unguarded(text: &str) -> Option<String> {
+    text.contains('\'').then_some(())?;
+    let parts = formula_parts(text).map(|(part, is_formula)| {
+        part.strip_prefix('\'')
+            .filter(|_| is_formula)
+            .unwrap_or(part)
+    });
+    Some(String::from_iter(parts)).filter(|plain| plain.len() < text.len())
+}
+
+/// Splits a text after each separator, and tells whether each part starts like a formula. Leading apostrophes are
+/// ignored, so that a text that has its own gets one more.
+fn formula_parts(text: &str) -> impl Iterator<Item = (&str, bool)> {
+    let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
+    let parts = text.split_inclusive([';', ',', '\t', '\r', '\n']);
+    parts.enumerate().map(move |(at, part)| {
+        let is_formula = if at == 0 {
+            let start = text.trim_start_matches('\'').trim_start_matches(is_blank);
+            start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+        } else {
+            let start = part.trim_start_matches('\'');
+            start
+                .trim_start_matches(|c| is_blank(c) || c == '"')
+                .starts_with('=')
+        };
+        (part, is_formula)
+    })
+}
+
+fn dotted(field: &[Label]) -> String {
     Vec::from_iter(field.iter().map(Label::as_str)).join(".")
 }
 

@@ -1,16 +1,20 @@
 //! Imports that read the whole file first, and compare it with the store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::{Attributes, Bag, BagNode, Edit, GuardedEdit, Precondition, marks};
+use dhlrs_bag::document::{Action, Document, ImportPart};
+use dhlrs_bag::{
+    Attributes, Bag, BagNode, Branch, Content, Edit, EditErrorKind, GuardedEdit, Precondition,
+    Value, marks,
+};
+use dhlrs_document::{PlanErrorKind, plan_import};
 use dhlrs_node::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
 
-use super::alignment::{Aligner, Part};
-use super::batch::Batch;
-use super::subtree::Subtree;
-use super::writing::Writer;
+use super::parts::Parts;
+use super::report::SkippedNodes;
+use super::writing::{Writer, exact_edit};
 use crate::error::{FileError, FileErrorKind};
 use crate::export::ROOT_NAME;
 use crate::note::{FileNote, Notes};
@@ -20,50 +24,117 @@ use dhlrs_json::difference::{Difference, in_one, in_parts};
 /// The maximum number of times that the branch is read and compared, if other writers change it before the write.
 const ATTEMPTS_MAX: usize = 5;
 
+/// The maximum number of files that one write attaches.
+const FILES_PER_WRITE_MAX: usize = 128;
+
 /// The content of a file.
 pub(super) struct Held {
-    /// The path of the imported bag node in the in-memory trees. A root cannot hold a value, so this path is the root
-    /// only when importing into the store's root.
-    pub(super) top: Path<'static>,
-    parts: Vec<Part>,
+    /// The path of the imported bag node in the in-memory trees.
+    top: Path<'static>,
+    /// The batches, each with its number of new bag nodes, or the only value.
+    batches: Vec<(Content, u64)>,
     /// The attributes of the top-level bag node.
     pub(super) attributes: Attributes,
+    /// The whole content of a file that has neither attributes nor labels of items. `None`: `batches` has the content.
+    plain: Option<ImportPart>,
     size: Size,
 }
 
+/// The stored bag as an import would leave it.
+#[derive(Default)]
+struct Wanted {
+    tree: Bag,
+    /// The `$file` descriptions whose files the stored bag lacks, so that only the store can attach them.
+    files: Vec<(Path<'static>, Document)>,
+    skipped: SkippedNodes,
+}
+
 impl Held {
-    pub(super) fn new(target: &Path<'_>) -> Self {
-        let below_root = Path::ROOT.child("top").ok().filter(|_| !target.is_root());
+    pub(super) fn new(target: &Path<'static>) -> Self {
+        let other = Path::ROOT
+            .child("top")
+            .ok()
+            .filter(|_| !target.labels_only());
         Self {
-            top: below_root.unwrap_or_default(),
-            parts: Vec::new(),
+            top: other.unwrap_or_else(|| target.clone()),
+            batches: Vec::new(),
             attributes: Attributes::new(),
+            plain: None,
             size: Size::default(),
         }
     }
 
-    pub(super) fn push(&mut self, part: Part) -> Result<(), FileError> {
-        if let Part::Batch(Batch { branch, .. }) = &part {
+    pub(super) fn push(&mut self, content: Content, nodes: u64) -> Result<(), FileError> {
+        if let Content::Branch(branch) = &content {
             self.size
                 .add(branch.len(), branch.encoded_bytes(), "the file")?;
         }
-        self.parts.push(part);
+        self.batches.push((content, nodes));
         Ok(())
     }
 
-    /// Returns the edits that a plain import would send.
-    async fn edits(&self, aligner: Option<&mut Aligner<'_>>) -> Result<Vec<Edit>, FileError> {
-        let (attributes, parts) = match aligner {
-            Some(aligner) => aligner.align(self.parts.clone()).await?,
-            None => (self.attributes.clone(), self.parts.clone()),
+    /// Joins the batches of a plain file into one part, so that each list is compared as a whole.
+    fn join(&mut self, mut parts: Parts) -> Result<(), FileError> {
+        let (mut rows, mut value) = (Vec::new(), None);
+        for (content, nodes) in std::mem::take(&mut self.batches) {
+            match content {
+                Content::Branch(branch) => {
+                    let repeated = branch.len() - nodes as usize;
+                    rows.extend(branch.into_rows().into_iter().skip(repeated));
+                }
+                whole => value = Some(whole),
+            }
+        }
+        let nodes = rows.len() as u64;
+        let branch = Branch::from_rows(rows).map_err(unfit)?;
+        parts.push(value.unwrap_or(branch.into()), nodes)?;
+        self.plain = parts.finish(true).map(|(part, _)| part);
+        Ok(())
+    }
+
+    /// Plans a plain file on a copy of the stored bag.
+    fn planned(&self, part: &ImportPart, stored: &Bag) -> Result<Wanted, FileError> {
+        let plan = plan_import(&self.top, stored.node(&self.top), part, usize::MAX);
+        let plan = plan.map_err(|error| {
+            if error.kind == PlanErrorKind::Exists {
+                return FileError::of(FileErrorKind::OtherData, error);
+            }
+            unfit(error)
+        })?;
+        let mut wanted = Wanted {
+            tree: laid_over(plan.edits, stored.clone())?,
+            ..Wanted::default()
         };
-        let content = parts
-            .into_iter()
-            .map(|part| part.into_edit(self.top.clone()));
-        let path = self.top.clone();
-        Ok(content
-            .chain((!attributes.is_empty()).then_some(Edit::SetAttributes { path, attributes }))
-            .collect())
+        for (nodes, why) in plan.skipped {
+            wanted.skipped.note(nodes, std::iter::once(why.to_string()));
+        }
+        let all = stored.root().walk().take_while(|_| !plan.files.is_empty());
+        let known = all.filter_map(|visited| Some((blob(visited.node)?, visited.node)));
+        let known = BTreeMap::from_iter(known);
+        for (path, description) in plan.files {
+            // The write may remove the last reference to a file that moves, so the file is attached in that write.
+            let field = |name| file_field(&description, name);
+            let Some(old) = field("hash").and_then(|hash| known.get(hash.as_text()?)) else {
+                wanted.files.push((path, description));
+                continue;
+            };
+            let mut attributes = Attributes::new();
+            for (name, described) in [
+                ("blob", None),
+                ("size", None),
+                ("file", field("name")),
+                ("mime", field("type")),
+            ] {
+                let value = described.or(old.attribute(name)).cloned();
+                attributes.merge(&marks::attribute(name, value.unwrap_or_default()));
+            }
+            let emptied = Edit::set(path.clone(), Value::Null);
+            wanted.tree = laid_over(
+                [emptied, Edit::SetAttributes { path, attributes }],
+                wanted.tree,
+            )?;
+        }
+        Ok(wanted)
     }
 
     fn has_root_attributes(&self) -> bool {
@@ -73,31 +144,28 @@ impl Held {
     }
 }
 
-impl<'a> Writer<'a> {
+impl Writer<'_> {
     /// Writes the difference between the store and the file, or only lists the difference in a dry run.
     pub(super) async fn compare(
         &mut self,
-        held: &Held,
+        mut held: Held,
         notes: &mut Notes,
     ) -> Result<(), FileError> {
+        if let Some(parts) = self.parts.take() {
+            held.join(parts)?;
+        }
+        let held = &held;
         let options = self.options;
         let mut attempts = 0;
         loop {
             attempts += 1;
             let (stored, revision) =
                 stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
-            let mut aligner = self.aligner(held, &stored);
-            let edits = held.edits(aligner.as_mut()).await?;
-            let difference = self.difference(held, edits, &stored)?;
-            if let Some(aligner) = aligner.filter(|_| attempts == 1) {
-                aligner
-                    .notes()
-                    .await
-                    .into_iter()
-                    .for_each(|note| notes.add(note));
-            }
+            let wanted = self.wanted(held, &stored)?;
+            let difference = self.difference(held, &stored, &wanted.tree)?;
             if difference.changes.is_some() {
                 self.report.planned = difference.changes;
+                self.report.skipped.add(wanted.skipped);
                 return Ok(());
             }
             let was_there = stored.node(&held.top).is_some();
@@ -130,8 +198,20 @@ impl<'a> Writer<'a> {
                 }
                 Err(error) => return Err(error),
             }
-            return Ok(());
+            return self.attach(wanted.files).await;
         }
+    }
+
+    /// Asks the store to attach files. It skips and reports those that it lacks.
+    async fn attach(&mut self, files: Vec<(Path<'static>, Document)>) -> Result<(), FileError> {
+        for files in files.chunks(FILES_PER_WRITE_MAX) {
+            let edits = files
+                .iter()
+                .cloned()
+                .map(|(path, description)| Edit::document(path, Action::set(description)).into());
+            self.send(self.store.batch(edits.collect())).await?;
+        }
+        Ok(())
     }
 
     /// Fails if a merge policy has kept values that differ from the file's values.
@@ -142,14 +222,9 @@ impl<'a> Writer<'a> {
             return Ok(());
         }
         let (stored, _) = stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
-        let mut aligner = self.aligner(held, &stored);
-        let edits = held.edits(aligner.as_mut()).await?;
-        let Some((first, _)) = self
-            .difference(held, edits, &stored)?
-            .edits
-            .into_iter()
-            .next()
-        else {
+        let wanted = self.wanted(held, &stored)?;
+        let difference = self.difference(held, &stored, &wanted.tree)?;
+        let Some((first, _)) = difference.edits.first() else {
             return Ok(());
         };
         let message = format!(
@@ -159,34 +234,16 @@ impl<'a> Writer<'a> {
         Err(FileError::new(FileErrorKind::ImportOverruled, message))
     }
 
-    fn aligner(&self, held: &Held, stored: &Bag) -> Option<Aligner<'a>> {
-        let form = self.form?;
-        let top = stored.node(&held.top).map(Subtree::of);
-        Some(Aligner::new(
-            self.options,
-            form,
-            &self.store,
-            &self.path,
-            top,
-        ))
-    }
-
-    fn difference(
-        &self,
-        held: &Held,
-        edits: Vec<Edit>,
-        stored: &Bag,
-    ) -> Result<Difference, FileError> {
-        let merges = !self.options.replace && !self.options.if_missing;
-        let mut wanted = laid_over(edits.iter().cloned(), Bag::new())?;
-        if merges {
-            wanted = laid_over(edits, stored.clone()).map_err(|_| {
-                FileError::new(
-                    FileErrorKind::BagOverValue,
-                    "the file has a bag where the store has a value, and an import skips that bag",
-                )
-            })?;
+    fn wanted(&self, held: &Held, stored: &Bag) -> Result<Wanted, FileError> {
+        if let Some(part) = &held.plain {
+            return held.planned(part, stored);
         }
+        let edit = |(content, _): &(Content, u64)| exact_edit(held.top.clone(), content.clone());
+        let (path, attributes) = (held.top.clone(), held.attributes.clone());
+        let own = (!attributes.is_empty()).then_some(Edit::SetAttributes { path, attributes });
+        let merges = !self.options.replace && !self.options.if_missing;
+        let ground = if merges { stored.clone() } else { Bag::new() };
+        let mut wanted = laid_over(held.batches.iter().map(edit).chain(own), ground)?;
         let old = stored.node(&held.top);
         // Most formats cannot express the attributes of the top bag node. In the root of a store, these attributes hold
         // the store's merge policies.
@@ -214,65 +271,33 @@ impl<'a> Writer<'a> {
                     .map_err(unfit)?;
             }
         }
-        let new: Option<BagNode<'_>> = wanted.node(&held.top);
-        let Some(new) = new else {
+        Ok(Wanted {
+            tree: wanted,
+            ..Wanted::default()
+        })
+    }
+
+    fn difference(&self, held: &Held, stored: &Bag, wanted: &Bag) -> Result<Difference, FileError> {
+        let old = stored.node(&held.top);
+        let Some(new) = wanted.node(&held.top) else {
             return Ok(Difference::default());
         };
         let below = old
             .iter()
             .flat_map(BagNode::walk)
             .map(|visited| visited.node);
-        // An attachment follows its item when the item is renumbered.
-        let blobs = BTreeSet::from_iter(
-            new.walk()
-                .filter_map(|visited| Some(visited.node.attribute("blob")?.to_string())),
-        );
+        // An attachment may have moved to another bag node.
+        let blobs = BTreeSet::from_iter(new.walk().filter_map(|visited| blob(visited.node)));
         let is_detached = |old: &BagNode<'_>| {
-            old.attribute("blob")
-                .is_some_and(|blob| !blobs.contains(&blob.to_string()))
-                && wanted
-                    .node(&old.path())
-                    .is_none_or(|new| self.form.is_some() || new.attribute("blob").is_none())
+            blob(*old).is_some_and(|blob| !blobs.contains(blob))
+                && wanted.node(&old.path()).and_then(blob).is_none()
         };
-        let detached = below.filter(is_detached).count() as u64;
-        let mut difference = Difference::of(
-            (self.path.clone(), old, new),
-            self.options.if_missing,
-            self.options.dry_run,
-        )
-        .map_err(unfit)?;
-        difference.detached = detached;
-        if self.options.if_missing && self.form.is_some() {
-            difference.edits.splice(0..0, self.list_marks(stored, new)?);
-        }
+        let keeps = self.options.if_missing && held.plain.is_none();
+        let mut difference =
+            Difference::of((self.path.clone(), old, new), keeps, self.options.dry_run)
+                .map_err(unfit)?;
+        difference.detached = below.filter(is_detached).count() as u64;
         Ok(difference)
-    }
-
-    /// Returns the marks of the stored lists that get items with unique labels.
-    fn list_marks(
-        &self,
-        stored: &Bag,
-        new: BagNode<'_>,
-    ) -> Result<Vec<(GuardedEdit, usize)>, FileError> {
-        let mut edits = Vec::new();
-        for list in [new]
-            .into_iter()
-            .chain(new.walk().map(|visited| visited.node))
-        {
-            if let Some(numbers) = list.attribute(marks::NUMBERS)
-                && stored.node(&list.path()).is_some_and(|old| old.is_bag())
-            {
-                let path = self
-                    .path
-                    .join(&list.path().tail(list.depth() - new.depth()))?;
-                let mut attributes = marks::attribute(marks::SHAPE, marks::Shape::List.name());
-                attributes.merge(&marks::attribute(marks::NUMBERS, numbers.clone()));
-                // Twice the size leaves room for the tags and lengths of the edit.
-                let bytes = path.as_str().len() + 2 * attributes.encoded_bytes();
-                edits.push((Edit::SetAttributes { path, attributes }.into(), bytes));
-            }
-        }
-        Ok(edits)
     }
 
     /// Writes the edits as one transaction if the store accepts it, and otherwise in parts. The
@@ -297,7 +322,7 @@ impl<'a> Writer<'a> {
         }
         if let Some(whole) = in_one(&edits) {
             match self
-                .send(self.guarded(self.store.transaction(whole).literal(), guard))
+                .send(self.guarded(self.store.transaction(whole), guard))
                 .await
             {
                 Err(error) if is_refused(&error, RefusalKind::TooLarge) => {}
@@ -307,7 +332,7 @@ impl<'a> Writer<'a> {
         notes.add(FileNote::SeveralRevisions);
         for (index, part) in in_parts(edits).into_iter().enumerate() {
             let sent = self
-                .send(self.guarded(self.store.batch(part).literal(), guard.take()))
+                .send(self.guarded(self.store.batch(part), guard.take()))
                 .await;
             sent.map_err(|error| match index {
                 0 => error,
@@ -318,6 +343,7 @@ impl<'a> Writer<'a> {
     }
 
     fn guarded(&self, write: WriteBuilder, guard: Option<RevisionFrom>) -> WriteBuilder {
+        let write = write.literal();
         match guard {
             Some(revision) => write.guard(self.path.clone(), revision),
             None => write,
@@ -327,9 +353,34 @@ impl<'a> Writer<'a> {
 
 fn laid_over(edits: impl IntoIterator<Item = Edit>, mut bag: Bag) -> Result<Bag, FileError> {
     for edit in edits {
-        bag.edit(edit).map_err(unfit)?;
+        bag.edit(edit).map_err(|error| {
+            if error.kind() != EditErrorKind::ThroughScalar {
+                return unfit(error);
+            }
+            let message =
+                "the file has a bag where the store has a value, and an import skips that bag";
+            FileError::new(FileErrorKind::BagOverValue, message)
+        })?;
     }
     Ok(bag)
+}
+
+fn blob(node: BagNode<'_>) -> Option<&str> {
+    node.attribute("blob")?.as_text()
+}
+
+/// Returns a field of a `$file` description.
+fn file_field<'a>(description: &'a Document, name: &str) -> Option<&'a Value> {
+    let member = |object: &'a Document, name: &str| {
+        let Document::Object(members) = object else {
+            return None;
+        };
+        Some(&members.iter().find(|(key, _)| key.as_str() == name)?.1)
+    };
+    match member(member(description, marks::FILE)?, name)? {
+        Document::Scalar(value) => Some(value),
+        _ => None,
+    }
 }
 
 fn is_refused(error: &FileError, kind: RefusalKind) -> bool {

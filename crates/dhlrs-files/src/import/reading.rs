@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use dhlrs_bag::document::ImportForm;
 use dhlrs_bag::formats::{
     CsvReader, FormatError, FormatErrorKind, JsonLines, PlainJsonReader, ReadNotes, TextEncoding,
     TypedJsonReader, Utf8Reader, XmlReader, XmlRoot,
@@ -11,7 +12,6 @@ use dhlrs_json::document::RULES;
 use tokio::sync::mpsc;
 
 use super::ImportOptions;
-use super::alignment::PlainForm;
 use super::batch::Batch;
 use super::document::whole_text;
 use super::form::{self, InputFormat};
@@ -32,7 +32,9 @@ pub(super) enum Piece {
     /// Other ways in which the imported data differs from the file.
     Notes(ReadNotes),
     /// The kind of a plain file, sent before the file's content.
-    Form(PlainForm),
+    Form(ImportForm),
+    /// The top level of a plain file is a list.
+    List,
     /// The text is UTF-8, though it declares this encoding.
     Misdeclared(TextEncoding),
     /// Ambiguous parts of the file.
@@ -70,8 +72,12 @@ pub(super) fn read(
     }
     let plain = match form {
         InputFormat::Xml => None,
-        InputFormat::Csv | InputFormat::Tsv => Some(PlainForm::Table),
-        _ => (!options.typed).then_some(PlainForm::Document),
+        InputFormat::Csv | InputFormat::Tsv => Some(ImportForm::Table {
+            has_decimal_comma: options.decimal_comma,
+        }),
+        _ if options.typed => None,
+        InputFormat::Jsonl => Some(ImportForm::Lines),
+        _ => Some(ImportForm::Document),
     };
     let cutter = Cutter::new(to_writer, plain.is_some());
     if let Some(plain) = plain {

@@ -1,11 +1,9 @@
 //! Splits a reader's output into pieces that a store accepts.
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item};
-use dhlrs_bag::{Branch, BranchError, Content, Edit, Label, NODE_BYTES_MAX, Row, Value};
-use dhlrs_path::Path;
+use dhlrs_bag::{Branch, BranchError, Label, NODE_BYTES_MAX, Row};
 use tokio::sync::mpsc;
 
-use super::alignment::PlainForm;
 use super::batch::{Batch, Batcher};
 use super::reading::Piece;
 use super::report::SkippedNodes;
@@ -80,9 +78,7 @@ impl<'a> Cutter<'a> {
                     whole = Some(value);
                     Ok(())
                 }
-                Item::RootAttributes(_) if self.is_plain => {
-                    self.send(Some(Piece::Form(PlainForm::List)))
-                }
+                Item::RootAttributes(_) if self.is_plain => self.send(Some(Piece::List)),
                 Item::RootAttributes(own) => {
                     attributes = Some(own).filter(|own| !own.is_empty());
                     Ok(())
@@ -148,27 +144,6 @@ impl<'a> Cutter<'a> {
             Some(piece) => self.to_writer.blocking_send(piece).map_err(|_| Gone),
             None => Ok(()),
         }
-    }
-}
-
-/// Writes a document that is one value. An empty list may be a list of records, so the empty list is merged: an
-/// existing bag keeps its content.
-pub(super) fn whole_value(path: Path<'static>, value: Value) -> Edit {
-    if !value.as_list().is_some_and(<[Value]>::is_empty) {
-        return Edit::set(path, Content::Value(value));
-    }
-    let Some(parent) = path.parent().map(Path::into_owned) else {
-        let branch = Branch::new();
-        return Edit::Merge { path, branch };
-    };
-    let label = (path.last()).and_then(|step| Label::new(step.label()?).ok());
-    let rows = label.map(|label| Row::value(0, label, value.clone()));
-    match Branch::from_rows(rows) {
-        Ok(branch) if !branch.is_empty() => Edit::Merge {
-            path: parent,
-            branch,
-        },
-        _ => Edit::set(path, Content::Value(value)),
     }
 }
 

@@ -10,6 +10,7 @@ use super::ImportOptions;
 use super::cell::{self, DETECTED, Numbers};
 use super::column_type::ColumnType;
 use super::odd_rows::OddRows;
+use crate::export::table::unguarded;
 use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
 /// The maximum number of cells that type detection samples. [`SAMPLE_BYTES_MAX`] also limits the sample.
@@ -89,7 +90,7 @@ impl<'a, R: Read> Table<'a, R> {
         let mut rows = Vec::with_capacity(cells + 1);
         for item in [first].into_iter().chain(self.reader.by_ref().take(cells)) {
             match item {
-                Ok(Item::Row(row)) => rows.push(row),
+                Ok(Item::Row(row)) => rows.push(without_guards(row)),
                 Ok(_) => {}
                 Err(cause) => return Some(Err(cause)),
             }
@@ -305,6 +306,17 @@ impl Column {
         let detail = format!("{cell} in the column {name} is not of type {wanted}: {cause}");
         Err(FormatError::new(Kind::BadValue, detail).on_line(line))
     }
+}
+
+/// Removes the apostrophes that an export puts before formulas, from a key, a column name or a cell.
+fn without_guards(mut row: Row) -> Row {
+    if let Some(label) = unguarded(&row.label).and_then(|label| Label::new(&label).ok()) {
+        row.label = label;
+    }
+    if let Some(cell) = unguarded(text(&row)) {
+        row.value = Some(cell.into());
+    }
+    row
 }
 
 fn text(row: &Row) -> &str {

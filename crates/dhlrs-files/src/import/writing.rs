@@ -3,15 +3,16 @@
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use dhlrs_bag::{Attributes, Edit, GuardedEdit, marks};
+use dhlrs_bag::document::{Action, ImportPart};
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{Attributes, Content, Edit, GuardedEdit};
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, View};
+use dhlrs_wire::{Refusal, RefusalKind, View, WriteOutcome};
 use tokio::sync::mpsc;
 
-use super::alignment::{Aligner, Part, PlainForm};
-use super::batch::Batch;
 use super::comparison::Held;
+use super::parts::Parts;
 use super::reading::{Piece, read};
 use super::report::{Findings, ImportReport};
 use super::{Import, ImportOptions};
@@ -37,19 +38,19 @@ pub(super) async fn import(
         mut notes,
     } = import;
     let address = store.address().clone().at(path?);
+    let path = in_labels(&store, address.path(), &options).await?;
     let input = CountingReader { input, progress };
     let options = Arc::new(options);
     let compares = options.replace || options.if_missing || options.dry_run;
     let mut writer = Writer {
         options: &options,
-        held: compares.then(|| Held::new(address.path())),
-        path: in_labels(&store, address.path(), &options).await,
+        held: compares.then(|| Held::new(&path)),
+        path,
         store,
         report: ImportReport::default(),
         findings: Findings::default(),
         expiry: ExpiryReader::default(),
-        form: None,
-        aligner: None,
+        parts: None,
     };
     let (to_writer, mut pieces) = mpsc::channel(BATCHES_AHEAD_MAX);
     let file = options
@@ -67,7 +68,7 @@ pub(super) async fn import(
             read
         }
     });
-    let written = async {
+    let mut written = async {
         while let Some(piece) = pieces.recv().await {
             writer.piece(piece).await?;
         }
@@ -77,15 +78,11 @@ pub(super) async fn import(
     // Dropping the receiver stops the reader.
     drop(pieces);
     let read = reader.await;
+    if written.is_ok() {
+        written = writer.finish(matches!(read, Ok(Ok(())))).await;
+    }
     for note in std::mem::take(&mut writer.findings).into_notes() {
         notes.add(note);
-    }
-    if let Some(aligner) = writer.aligner.take().filter(|_| written.is_ok()) {
-        aligner
-            .notes()
-            .await
-            .into_iter()
-            .for_each(|note| notes.add(note));
     }
     let before = |error: FileError, nodes: u64| match nodes {
         _ if nodes == 0 || compares => error,
@@ -115,7 +112,7 @@ pub(super) async fn import(
                 .keep_only_missing(&writer.store, &writer.path, options.timeout)
                 .await?;
         }
-        writer.compare(&held, &mut notes).await?;
+        writer.compare(held, &mut notes).await?;
         if !options.dry_run {
             writer.expiry.write(&writer.store, options.timeout).await?;
         }
@@ -125,24 +122,33 @@ pub(super) async fn import(
     Ok(writer.report)
 }
 
-/// In a read, a number can be an item's position. In a batch, it is always a label.
+/// Resolves the positions in the path, because the labels of the writes are literal. A missing list item is refused.
 async fn in_labels(
     store: &StoreHandle,
     path: &Path<'static>,
     options: &ImportOptions,
-) -> Path<'static> {
-    if path.query().is_none()
-        && path.step_texts().any(marks::is_number)
-        && let Ok(Some(found)) = store
-            .get(path)
-            .view(View::Stored)
-            .timeout(options.timeout)
-            .await
-        && let Ok(path) = found.row.name.parse()
+) -> Result<Path<'static>, FileError> {
+    for depth in (0..=path.depth())
+        .rev()
+        .take_while(|_| path.query().is_none())
     {
-        return path;
+        let read = store.get(path.head(depth).into_owned()).view(View::Stored);
+        let row = match read.timeout(options.timeout).await {
+            Ok(Some(found)) => found.row,
+            Ok(None) => continue,
+            // A caller that may not read may still write, and the write reports any other error.
+            Err(_) => break,
+        };
+        let missing = path.tail(path.depth() - depth);
+        if !missing.is_root() && Shape::of(&row.attributes) == Some(Shape::List) {
+            let message = format!("`{}` is no item of the list", path.head(depth + 1));
+            return Err(
+                dhlrs_node::Error::from(Refusal::new(RefusalKind::BadPosition, message)).into(),
+            );
+        }
+        return Ok(Path::parse(&row.name)?.join(&missing)?);
     }
-    path.clone()
+    Ok(path.clone())
 }
 
 pub(super) struct Writer<'a> {
@@ -154,21 +160,25 @@ pub(super) struct Writer<'a> {
     pub(super) report: ImportReport,
     findings: Findings,
     expiry: ExpiryReader,
-    /// `None`: the file has its own labels and attributes.
-    pub(super) form: Option<PlainForm>,
-    /// `None`: no part of a plain file has been written.
-    aligner: Option<Aligner<'a>>,
+    /// `None`: the file has its own labels and attributes, and is written as it is.
+    pub(super) parts: Option<Parts>,
 }
 
 impl Writer<'_> {
     async fn piece(&mut self, piece: Piece) -> Result<(), FileError> {
         match piece {
-            Piece::Form(form) => self.form = Some(form),
+            Piece::Form(form) => self.parts = Some(Parts::new(form, self.options)),
+            Piece::List => self.parts.iter_mut().for_each(Parts::begin_list),
             Piece::Batch(batch) => {
                 let batch = self.expiry.batch(&self.path, batch)?;
-                self.content(batch.rows, Part::Batch(batch)).await?;
+                let (nodes, timeout) = (batch.rows, self.options.timeout);
+                let relabelled = &mut self.findings.relabelled;
+                let branch = relabelled
+                    .branch(&self.store, timeout, &self.path, batch)
+                    .await?;
+                self.content(branch.into(), nodes).await?;
             }
-            Piece::Value(value) => self.content(1, Part::Value(value)).await?,
+            Piece::Value(value) => self.content(value.into(), 1).await?,
             Piece::Attributes(mut attributes) => {
                 // The position of an item belongs to its list.
                 attributes.remove(marks::POSITION);
@@ -186,35 +196,55 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn content(&mut self, nodes: u64, part: Part) -> Result<(), FileError> {
-        if let (Some(form), None, None) = (self.form, &self.held, &self.aligner) {
-            let aligner = Aligner::new(self.options, form, &self.store, &self.path, None);
-            self.aligner = Some(aligner.reading().await?);
+    /// Writes or holds a batch with `nodes` new bag nodes, or the only value of a file.
+    async fn content(&mut self, content: Content, nodes: u64) -> Result<(), FileError> {
+        if let Some(held) = &mut self.held {
+            self.report.nodes += nodes;
+            return held.push(content, nodes);
         }
-        let (attributes, parts) = match &mut self.aligner {
-            Some(aligner) => aligner.align(vec![part]).await?,
-            None => (Attributes::new(), vec![part]),
+        let Some(parts) = &mut self.parts else {
+            let written = self.write(exact_edit(self.path.clone(), content)).await?;
+            self.report.nodes += nodes.saturating_sub(written.skipped);
+            return Ok(());
         };
-        // Write the list mark first, so that an interrupted import leaves a list.
-        self.attributes(attributes).await?;
-        let mut refused = 0;
-        for mut part in parts {
-            if let Part::Batch(batch) = part {
-                let rows = batch.rows;
-                let branch = self
-                    .findings
-                    .relabelled
-                    .branch(&self.store, self.options.timeout, &self.path, batch)
-                    .await?;
-                part = Part::Batch(Batch { branch, rows });
-            }
-            match &mut self.held {
-                Some(held) => held.push(part)?,
-                None => refused += self.write(part.into_edit(self.path.clone())).await?,
+        match parts.push(content, nodes)? {
+            Some((part, nodes)) => self.part(part, nodes).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Writes the last part. If the file is not complete, its open lists keep their remaining stored items.
+    async fn finish(&mut self, is_complete: bool) -> Result<(), FileError> {
+        match self
+            .parts
+            .as_mut()
+            .and_then(|parts| parts.finish(is_complete))
+        {
+            Some((part, nodes)) => self.part(part, nodes).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn part(&mut self, part: ImportPart, nodes: u64) -> Result<(), FileError> {
+        let edit = GuardedEdit::from(Edit::document(self.path.clone(), Action::Import(part)));
+        loop {
+            let written = self.request(self.store.batch(vec![edit.clone()])).await?;
+            match written.refusals.first() {
+                // The store has removed some of the items that the file lacks.
+                Some(refusal)
+                    if refusal.kind() == RefusalKind::Overloaded
+                        && written.changed != Some(false) => {}
+                // The top level was refused, so no later part can be written either.
+                Some(refusal) if refusal.kind() == RefusalKind::Exists => {
+                    return Err(FileError::new(FileErrorKind::OtherData, refusal.message()));
+                }
+                _ => {
+                    self.note_skipped(&written);
+                    self.report.nodes += nodes.saturating_sub(written.skipped);
+                    return Ok(());
+                }
             }
         }
-        self.report.nodes += nodes.saturating_sub(refused);
-        Ok(())
     }
 
     async fn attributes(&mut self, attributes: Attributes) -> Result<(), FileError> {
@@ -227,14 +257,19 @@ impl Writer<'_> {
         Ok(())
     }
 
-    // Writes an edit. Returns the number of bag nodes that were refused.
-    async fn write(&mut self, edit: Edit) -> Result<u64, FileError> {
-        self.send(self.store.batch(vec![GuardedEdit::from(edit)]).literal())
+    async fn write(&mut self, edit: Edit) -> Result<WriteOutcome, FileError> {
+        self.send(self.store.batch(vec![edit.into()]).literal())
             .await
     }
 
-    // Sends a write. Returns the number of bag nodes that were refused.
-    pub(super) async fn send(&mut self, mut write: WriteBuilder) -> Result<u64, FileError> {
+    /// Sends a write, and reports the bag nodes that it skips.
+    pub(super) async fn send(&mut self, write: WriteBuilder) -> Result<WriteOutcome, FileError> {
+        let written = self.request(write).await?;
+        self.note_skipped(&written);
+        Ok(written)
+    }
+
+    async fn request(&mut self, mut write: WriteBuilder) -> Result<WriteOutcome, FileError> {
         if let Some(reason) = &self.options.reason {
             write = write.reason(reason.as_str());
         }
@@ -243,15 +278,24 @@ impl Writer<'_> {
             .outcome()
             .await
             .map_err(|cause| FileError::of(FileErrorKind::ImportWrite(cause.kind()), cause))?;
-        let reasons = written
-            .refusals
-            .iter()
-            .map(Refusal::message)
-            .map(str::to_owned);
-        self.report.skipped.note(written.skipped, reasons);
         self.report.revision = Some(written.revision);
         self.findings.replaced.add(&written);
-        Ok(written.skipped)
+        Ok(written)
+    }
+
+    fn note_skipped(&mut self, written: &WriteOutcome) {
+        let reasons = written.refusals.iter().map(Refusal::message);
+        self.report
+            .skipped
+            .note(written.skipped, reasons.map(str::to_owned));
+    }
+}
+
+/// Returns the edit for the content of a file that has its own labels and attributes.
+pub(super) fn exact_edit(path: Path<'static>, content: Content) -> Edit {
+    match content {
+        Content::Branch(branch) => Edit::Merge { path, branch },
+        value => Edit::set(path, value),
     }
 }
 

@@ -51,14 +51,6 @@ pub enum DoubtKind {
     YamlColon,
     /// The lines above the header of a table were left out as its title.
     TitleLines,
-    /// A stored list keeps items beyond the end of the file's list.
-    ItemsKept,
-    /// A record with an attachment was given a different `id`.
-    AttachmentPassed,
-    /// A column with a dotted name became one field, although stored records nest such fields.
-    DottedField,
-    /// A new or changed cell begins with the apostrophe that an export puts before a formula.
-    ApostropheKept,
     /// A name of a `.env` or `.properties` file has several values, and the last one was kept.
     RepeatedName,
     /// A value of a `.env` file has a `$` that was kept, and that other readers may expand.

@@ -100,22 +100,22 @@ async fn importing_an_export_changes_nothing() {
         .await;
         store.remove("cards.#0.gone.#0").await.unwrap();
         store
-            .attach("cards.1.photo", Cursor::new("jpeg"))
+            .attach("cards.2.photo", Cursor::new("jpeg"))
             .await
             .unwrap();
         for path in [
             "",
             "cards",
             "cards.#0",
-            "cards.0.tags",
-            "cards.0.tags.#0",
+            "cards.1.tags",
+            "cards.1.tags.#0",
             "cards.#0.gone",
-            "cards.1.photo",
+            "cards.2.photo",
         ] {
             assert_reimport_changes_nothing(store, path, OutputFormat::Json).await;
             assert_reimport_changes_nothing(store, path, OutputFormat::TypedJson).await;
         }
-        for path in ["cards", "cards.0.tags", "cards.0.grid", "cards.#0.gone"] {
+        for path in ["cards", "cards.1.tags", "cards.1.grid", "cards.#0.gone"] {
             assert_reimport_changes_nothing(store, path, OutputFormat::Csv).await;
         }
     }
@@ -136,22 +136,42 @@ async fn a_file_of_many_batches_meets_its_items() {
     }
     assert_reimport_changes_nothing(&store, "", OutputFormat::Json).await;
     assert_reimport_changes_nothing(&store, "log", OutputFormat::Csv).await;
-    // The unique labels make this batch larger than a message.
     let long = json!(vec![1; 30_000]);
     read(Import::new(&store, "keyed.k0.tags"), &long).await;
     assert_eq!(shown(&store, "keyed.k0.tags").await, long);
 }
 
 #[tokio::test]
-async fn items_are_merged_by_place_and_only_a_replacement_removes_any() {
+async fn objects_are_merged_and_lists_are_replaced() {
+    let (_node, stores) = both_kinds().await;
+    for store in &stores {
+        let import = || Import::new(store, "doc");
+        let users = json!([{"name": "bob", "admin": true}, {"name": "eve"}]);
+        read(import(), json!({"port": 80, "users": users})).await;
+        for users in [
+            json!([{"name": "eve"}]),
+            json!([{"name": "ann"}, {"name": "eve", "age": null}, [1, {"0": {}}]]),
+            json!([1, 2]),
+            json!([]),
+            json!([{"name": "bob"}]),
+        ] {
+            read(import(), json!({"users": users})).await;
+            assert_eq!(
+                shown(store, "doc").await,
+                json!({"port": 80, "users": users})
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn records_with_a_key_are_merged_into_a_list() {
     let (_node, stores) = both_kinds().await;
     for store in &stores {
         let import = || Import::new(store, "l");
-        read(import(), json!([{"id": "b"}])).await;
+        read(import(), json!([{"id": "b", "m": 1}])).await;
         prepend(store, "l", json!({"id": "a"})).await;
-        read(import(), json!([{"n": 1}])).await;
-        read(import(), json!([{}, {}, {"id": "c"}])).await;
-        read(Import::new(store, "l.2"), json!({"n": 3})).await;
+        read(Import::new(store, "l.0"), json!({"n": 1})).await;
         read(
             import().key("id"),
             json!([{"id": "d"}, {"id": "b", "n": 2}]),
@@ -159,12 +179,11 @@ async fn items_are_merged_by_place_and_only_a_replacement_removes_any() {
         .await;
         assert_eq!(
             shown(store, "l").await,
-            json!([{"id": "a", "n": 1}, {"id": "b", "n": 2}, {"id": "c", "n": 3}, {"id": "d"}])
+            json!([{"id": "a", "n": 1}, {"id": "b", "m": 1, "n": 2}, {"id": "d"}])
         );
         let turned = json!([{"id": "d"}, {"id": "e"}, {"id": "b"}]);
         read(import().key("id").replace(), &turned).await;
         assert_eq!(shown(store, "l").await, turned);
-        assert_eq!(shown(store, "l.0.id").await, "b");
         for file in [json!([1, 2, 3, 4]), json!([5]), json!([]), json!({})] {
             read(import().replace(), &file).await;
             assert_eq!(shown(store, "l").await, file);
@@ -173,19 +192,95 @@ async fn items_are_merged_by_place_and_only_a_replacement_removes_any() {
 }
 
 #[tokio::test]
-async fn items_that_are_added_in_a_replica_get_unique_labels() {
+async fn an_imported_list_is_stored_like_a_written_one() {
     let (_node, stores) = both_kinds().await;
-    for (store, is_unique) in stores.iter().zip([false, true]) {
+    let value = json!([{"grid": [[1], [{"0": "x"}]], "none": {}}, 7]);
+    for store in &stores {
+        store.set_from("set", &value).await.unwrap();
+        let written = text(store, "set", OutputFormat::TypedJson).await;
         for mode in [|import| import, Import::replace, Import::if_missing] {
-            read(Import::new(store, "l"), json!([{"n": 0}])).await;
-            let longer = json!([{"n": 0}, {"n": 1}, {"n": 2}]);
-            read(mode(Import::new(store, "l")), &longer).await;
-            assert_eq!(shown(store, "l").await, longer);
-            let added = store.get("l.1").await.unwrap().unwrap();
-            assert_eq!(added.row.name != "l.1", is_unique);
+            read(mode(Import::new(store, "l")), &value).await;
+            assert_eq!(text(store, "l", OutputFormat::TypedJson).await, written);
             store.remove("l").await.unwrap();
         }
     }
+}
+
+#[tokio::test]
+async fn a_list_of_many_batches_is_replaced_and_its_items_keep_their_labels() {
+    let (_node, stores) = both_kinds().await;
+    let record = |id: usize| json!({"id": id, "pad": "x".repeat(60)});
+    let name = async |store: &StoreHandle, list: &[usize]| {
+        let at = list.iter().position(|id| *id == 5_000).unwrap();
+        store
+            .get(format!("doc.l.{at}"))
+            .await
+            .unwrap()
+            .unwrap()
+            .row
+            .name
+    };
+    let lists: [Vec<usize>; 4] = [
+        (0..6_000).collect(),
+        (10_000..13_000).chain(0..6_000).collect(),
+        (0..6_000).filter(|id| id % 7 != 0).chain([7]).collect(),
+        vec![5_000],
+    ];
+    for store in &stores {
+        let mut first = None;
+        for list in &lists {
+            let file = json!({"l": Json::from_iter(list.iter().copied().map(record))});
+            let revision = read(Import::new(store, "doc"), &file).await.revision;
+            assert!(shown(store, "doc").await == file, "{} items", list.len());
+            let name = name(store, list).await;
+            assert_eq!(first.get_or_insert(name.clone()), &name);
+            assert_eq!(
+                read(Import::new(store, "doc"), &file).await.revision,
+                revision
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_item_of_many_batches_is_replaced() {
+    let (_node, [store, _]) = both_kinds().await;
+    let members = |keys: &[usize]| {
+        let members = keys
+            .iter()
+            .map(|key| format!(r#""k{key}":"{}""#, "x".repeat(50_000)));
+        format!(
+            r#"[1,{{"inner":{{{}}}}},2]"#,
+            Vec::from_iter(members).join(",")
+        )
+    };
+    let all = Vec::from_iter(0..16);
+    for keys in [
+        &all[..],
+        &[0, 20, 1, 2, 3, 15, 5, 6, 7, 21, 9, 10, 11],
+        &all[..8],
+    ] {
+        let file = members(keys);
+        let revision = read(Import::new(&store, "l"), &file).await.revision;
+        assert!(
+            shown(&store, "l").await == file.parse::<Json>().unwrap(),
+            "{keys:?}"
+        );
+        assert_eq!(
+            read(Import::new(&store, "l"), &file).await.revision,
+            revision
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_breaks_off_removes_no_later_item() {
+    let (_node, [store, _]) = both_kinds().await;
+    let list = Json::from_iter((0..1_000).map(|n| json!({"n": n, "pad": "x".repeat(900)})));
+    read(Import::new(&store, "l"), &list).await;
+    let half = Cursor::new(list.to_string()[..600_000].to_owned());
+    Import::new(&store, "l").read(half).await.unwrap_err();
+    assert!(shown(&store, "l").await == list);
 }
 
 #[tokio::test]
@@ -195,8 +290,9 @@ async fn a_restored_item_returns_to_its_place() {
     prepend(&store, "l", json!({"n": 0})).await;
     let all = json!([{"n": 0}, {"n": 1}, {"n": 2}]);
     read(Import::new(&store, "l"), &all).await;
-    store.remove("l.0").await.unwrap();
-    Restore::new(&store, "l.0", dir.path().join("data"))
+    let item = store.get("l.0").await.unwrap().unwrap().row.name;
+    store.remove(&item).await.unwrap();
+    Restore::new(&store, &item, dir.path().join("data"))
         .run()
         .await
         .unwrap();
@@ -263,8 +359,17 @@ async fn a_cursor_pages_through_a_list_in_its_order() {
             .await
             .unwrap();
         // These ranks move no bag node in the tree.
-        store.set("l.2?_pos", "2 1").await.unwrap();
-        store.set("l.1?_pos", "1 2").await.unwrap();
+        for rank in [2, 1] {
+            let item = store
+                .get(format!("l.{}", 3 - rank))
+                .await
+                .unwrap()
+                .unwrap()
+                .row
+                .name;
+            let position = format!("{} {rank}", &item[2..]);
+            store.set(format!("{item}?_pos"), position).await.unwrap();
+        }
         for pattern in ["l.*", "*.*"] {
             let mut cursor = None::<String>;
             for n in 0..3 {

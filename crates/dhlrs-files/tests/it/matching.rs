@@ -1,8 +1,9 @@
 //! Which stored item each item of a file meets.
 
 use std::io::Cursor;
+use std::time::Duration;
 
-use dhlrs_files::{DoubtKind, Export, FileNote, Import, ImportReport, OutputFormat};
+use dhlrs_files::{Export, FileErrorKind, FileNote, Import, OutputFormat};
 use dhlrs_node::{Node, StoreHandle};
 use serde_json::{Value as Json, json};
 
@@ -26,13 +27,6 @@ fn table(store: &StoreHandle) -> Import {
     import(store).file_name("t.csv")
 }
 
-fn notes(report: &ImportReport, kind: DoubtKind) -> bool {
-    report
-        .notes
-        .iter()
-        .any(|note| matches!(note, FileNote::Doubt(doubt) if doubt.kind == kind))
-}
-
 #[tokio::test]
 async fn an_object_keeps_its_keys_over_a_keyed_list() {
     let (_node, store) = holding(records()).await;
@@ -46,64 +40,134 @@ async fn an_object_keeps_its_keys_over_a_keyed_list() {
 }
 
 #[tokio::test]
-async fn a_removed_item_returns_to_its_number() {
+async fn the_numbered_list_of_an_earlier_release_keeps_its_labels_until_it_changes() {
     let (_node, stores) = both_kinds().await;
     for store in &stores {
-        for mode in [|import| import, Import::replace, Import::if_missing] {
-            read(import(store), records()).await;
-            store.remove("l.0").await.unwrap();
-            let export = shown(store, "l").await;
-            assert_eq!(
-                read(mode(import(store)).dry_run(), export)
-                    .await
-                    .planned
-                    .unwrap(),
-                []
-            );
-            read(mode(import(store)), records()).await;
-            assert_eq!(shown(store, "l").await, records());
-            for at in 0..3 {
-                assert_eq!(shown(store, &format!("l.{at}")).await, records()[at]);
-            }
+        for mode in [|import| import, Import::replace] {
+            let old =
+                r#"<l><a id="0"><n>a</n></a><a id="1"><n>b</n></a><a id="2"><n>c</n></a></l>"#;
+            read(import(store).key("id"), old).await;
+            let same = json!([{"n": "a"}, {"n": "b"}, {"n": "c"}]);
+            let planned = read(mode(import(store)).dry_run(), same).await.planned;
+            assert_eq!(planned.unwrap(), []);
+            let shorter = json!([{"n": "c"}, {"n": "b"}]);
+            read(mode(import(store)), &shorter).await;
+            assert_eq!(shown(store, "l").await, shorter);
+            assert_eq!(shown(store, "l.0.n").await, "c");
             store.remove("l").await.unwrap();
         }
     }
 }
 
 #[tokio::test]
-async fn the_numbers_of_an_object_are_labels() {
+async fn only_a_replacement_exchanges_a_list_and_an_object() {
+    let (list, object) = (records(), json!({"0": {"id": "z"}}));
+    for (stored, file) in [(&list, &object), (&object, &list)] {
+        let (_node, store) = holding(stored.clone()).await;
+        let error = import(&store).read(Cursor::new(file.to_string())).await;
+        assert_eq!(error.unwrap_err().kind(), FileErrorKind::OtherData);
+        let around = Cursor::new(json!({"l": file, "n": 1}).to_string());
+        let report = Import::new(&store, "").read(around).await.unwrap();
+        assert_eq!((report.nodes, report.skipped.first.len()), (1, 1));
+        assert_eq!(shown(&store, "").await, json!({"l": stored, "n": 1}));
+        read(import(&store).replace(), file).await;
+        assert_eq!(&shown(&store, "l").await, file);
+    }
+}
+
+#[tokio::test]
+async fn rows_without_a_key_only_extend_the_stored_rows() {
     let (_node, store) = holding(records()).await;
-    store.remove("l.0").await.unwrap();
-    read(import(&store), json!({"0": {"id": "a"}, "1": {"n": "BB"}})).await;
-    assert_eq!(
-        shown(&store, "l").await,
-        json!([{"id": "a"}, {"id": "b", "n": "BB"}, {"id": "c"}])
-    );
+    let rows = json!([{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d"}]);
+    read(table(&store), "id\na\nb\nc\nd\n").await;
+    for (name, other) in [
+        ("t.csv", "id\nx\n"),
+        ("t.csv", "id\na\n"),
+        ("t.jsonl", "{\"id\":\"x\"}\n"),
+    ] {
+        let error = import(&store).file_name(name).read(other.as_bytes()).await;
+        assert_eq!(error.unwrap_err().kind(), FileErrorKind::OtherData);
+    }
+    read(table(&store), "id\n").await;
+    read(import(&store).file_name("t.jsonl"), "").await;
+    assert_eq!(shown(&store, "l").await, rows);
+}
+
+#[tokio::test]
+async fn an_item_that_stays_keeps_its_attributes_types_and_ttl() {
+    let (_node, stores) = both_kinds().await;
+    for store in &stores {
+        for mode in [|import| import, Import::replace] {
+            read(
+                import(store),
+                json!([{"id": "a"}, {"id": "b", "price": {"$dec": "1.50"}}]),
+            )
+            .await;
+            store.set("l.0?owner", "ann").await.unwrap();
+            store.set("l.1?owner", "bob").await.unwrap();
+            let price = store.get("l.1.price").await.unwrap().unwrap().row.name;
+            store
+                .expire(&price, Duration::from_secs(3_600))
+                .await
+                .unwrap();
+            read(
+                mode(import(store)),
+                json!([{"id": "x"}, {"id": "b", "price": "2.50"}]),
+            )
+            .await;
+            let typed = text(store, "l", OutputFormat::TypedJson).await;
+            assert!(typed.contains("bob") && !typed.contains("ann"), "{typed}");
+            assert!(typed.contains(r#"{"$dec":"2.50"}"#), "{typed}");
+            assert!(store.time_to_live(&price).await.unwrap().is_some());
+            store.remove("l").await.unwrap();
+        }
+    }
 }
 
 #[tokio::test]
 async fn an_attachment_stays_with_its_record() {
     let (_node, stores) = both_kinds().await;
+    let json = r#"[{"id":"b","photo":null,"n":1}]"#;
     for store in &stores {
-        for (name, file) in [
-            ("t.json", r#"[{"id":"b","photo":null,"n":1}]"#),
-            ("t.csv", "id,photo\nb,\n"),
+        for (name, file, replaces) in [
+            ("t.json", json, false),
+            ("t.json", json, true),
+            ("t.csv", "id,photo\nb,\n", true),
         ] {
             store.set_from("l", &records()).await.unwrap();
             for path in ["l.0.photo", "l.1.photo"] {
                 store.attach(path, Cursor::new(path)).await.unwrap();
             }
             let photo = text(store, "l.1.photo", OutputFormat::TypedJson).await;
-            let merged = read(import(store).file_name(name).dry_run(), file).await;
-            assert!(notes(&merged, DoubtKind::AttachmentPassed));
-            let report = read(import(store).file_name(name).replace(), file).await;
-            assert_eq!(report.notes, [FileNote::AttachmentsRemoved(1)]);
+            let import = import(store).file_name(name);
+            if replaces {
+                let report = read(import.replace(), file).await;
+                assert_eq!(report.notes, [FileNote::AttachmentsRemoved(1)]);
+            } else {
+                read(import, file).await;
+            }
             assert_eq!(
-                text(store, "l.#0.photo", OutputFormat::TypedJson).await,
+                text(store, "l.0.photo", OutputFormat::TypedJson).await,
                 photo
             );
             store.remove("l").await.unwrap();
         }
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_the_store_lacks_is_skipped_and_reported() {
+    let (_node, [store, _]) = both_kinds().await;
+    let photo = json!({"$file": {"name": "a.jpg", "type": "image/jpeg", "size": 1, "hash": "0".repeat(64)}});
+    for mode in [|import| import, Import::replace] {
+        let file = Cursor::new(json!([{"id": "a", "photo": photo}]).to_string());
+        let report = mode(import(&store)).read(file).await.unwrap();
+        assert_eq!(report.skipped.nodes, 1, "{report:?}");
+        assert_eq!(
+            shown(&store, "l").await,
+            json!([{"id": "a", "photo": null}])
+        );
+        store.remove("l").await.unwrap();
     }
 }
 
@@ -152,34 +216,12 @@ async fn a_list_outlives_plain_xml() {
 
 #[tokio::test]
 async fn a_replacement_removes_a_numbered_field_without_a_column() {
-    let (_node, store) = holding(json!([{"y": {"2023": 1, "2024": 2}}])).await;
-    read(table(&store).replace(), "y.2023\n1\n").await;
-    assert_eq!(shown(&store, "l").await, json!([{"y": {"2023": 1}}]));
-}
-
-#[tokio::test]
-async fn a_dotted_field_beside_nested_ones_is_noted() {
-    let (_node, store) = holding(json!([{"l": [{"x": 1}]}])).await;
-    for (rows, is_noted) in [("1,\n", false), ("1,2\n", true), ("1,\n3,\n", true)] {
-        let report = read(table(&store).dry_run(), format!("l.0.x,l.1.x\n{rows}")).await;
-        assert_eq!(notes(&report, DoubtKind::DottedField), is_noted, "{rows}");
-    }
-}
-
-#[tokio::test]
-async fn a_tail_that_stays_is_noted() {
-    let (_node, store) = holding(json!(["a", "b"])).await;
-    store.append("l", "c").await.unwrap();
-    for (file, is_noted) in [
-        (json!(["a", "b", "c"]), false),
-        (json!(["b", "c"]), true),
-        (json!([]), true),
-    ] {
-        assert_eq!(
-            notes(&read(import(&store), file).await, DoubtKind::ItemsKept),
-            is_noted
-        );
-    }
+    let (_node, store) = holding(json!([{"id": "a", "y": {"2023": 1, "2024": 2}}])).await;
+    read(table(&store).replace(), "id,y.2023\na,1\n").await;
+    assert_eq!(
+        shown(&store, "l").await,
+        json!([{"id": "a", "y": {"2023": 1}}])
+    );
 }
 
 #[tokio::test]
@@ -207,11 +249,16 @@ async fn a_table_returns_with_the_key_of_its_export() {
 
 #[tokio::test]
 async fn an_edited_number_of_a_table_stays_a_number() {
-    let (_node, store) = holding(json!([{"a": 1, "b": 1, "c": true, "d": 1, "e": "1"}])).await;
-    read(table(&store), "a,b,c,d,e\n5,2.5,false,007,2\n").await;
+    let (_node, store) =
+        holding(json!([{"id": "x", "a": 1, "b": 1, "c": true, "d": 1, "e": "1"}])).await;
+    read(
+        table(&store).key("id"),
+        "id,a,b,c,d,e\nx,5,2.5,false,007,2\n",
+    )
+    .await;
     assert_eq!(
         shown(&store, "l").await,
-        json!([{"a": 5, "b": 2.5, "c": false, "d": "007", "e": "2"}])
+        json!([{"id": "x", "a": 5, "b": 2.5, "c": false, "d": "007", "e": "2"}])
     );
 }
 
@@ -219,7 +266,7 @@ async fn an_edited_number_of_a_table_stays_a_number() {
 async fn an_import_below_a_removed_item_is_refused() {
     let (_node, store) = holding(records()).await;
     store.remove("l.0").await.unwrap();
-    let refused = Import::new(&store, "l.0.size")
+    let refused = Import::new(&store, "l.2.size")
         .read(Cursor::new(r#"{"n":1}"#))
         .await;
     assert!(

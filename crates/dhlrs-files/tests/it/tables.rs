@@ -14,7 +14,10 @@ async fn a_table_names_items_by_place_and_an_edited_cell_reaches_its_item() {
     let (_dir, _node, store) = start().await;
     store.set_from("t", &json!([])).await.unwrap();
     store
-        .append_from("t", &json!({"lines": [{"id": "b"}], "tags": [1]}))
+        .append_from(
+            "t",
+            &json!({"id": "o", "lines": [{"id": "b"}], "tags": [1]}),
+        )
         .await
         .unwrap();
     store.append("t.#0.tags", 2).await.unwrap();
@@ -28,18 +31,18 @@ async fn a_table_names_items_by_place_and_an_edited_cell_reaches_its_item() {
         .unwrap();
     assert_eq!(
         text(&store, "t", OutputFormat::Csv).await,
-        "lines.0.id,lines.1.id,tags\na,b,\"[1,2]\"\n"
+        "id,lines.0.id,lines.1.id,tags\no,a,b,\"[1,2]\"\n"
     );
     let export = Export::new(&store, "t").format(OutputFormat::Csv);
     assert_eq!(export.write(Vec::new()).await.unwrap().table.attributes, 0);
     read(
-        Import::new(&store, "t").file_name("t.csv"),
-        "lines.1.id,tags\nc,\"[1,2,3]\"\n",
+        Import::new(&store, "t").file_name("t.csv").key("id"),
+        "id,lines.1.id,tags\no,c,\"[1,2,3]\"\n",
     )
     .await;
     assert_eq!(
         shown(&store, "t").await,
-        json!([{"lines": [{"id": "a"}, {"id": "c"}], "tags": [1, 2, 3]}])
+        json!([{"id": "o", "lines": [{"id": "a"}, {"id": "c"}], "tags": [1, 2, 3]}])
     );
 }
 
@@ -130,25 +133,14 @@ async fn title_lines_are_left_out_only_above_an_unambiguous_header() {
 }
 
 #[tokio::test]
-async fn only_a_changed_cell_keeps_the_apostrophe_of_its_export_and_gets_a_note() {
+async fn an_import_removes_the_apostrophes_of_an_export() {
     let (_dir, _node, store) = start().await;
-    store
-        .set_from("t", &json!([{"fax": "+43 1"}]))
-        .await
-        .unwrap();
-    let exported = text(&store, "t", OutputFormat::Csv).await;
-    for (table, is_noted) in [
-        (exported.clone(), false),
-        (exported.replace('1', "2"), true),
-    ] {
-        let report = Import::new(&store, "t")
-            .file_name("t.csv")
-            .read(Cursor::new(table))
-            .await
-            .unwrap();
-        let is_of_apostrophe = |note: &FileNote| matches!(note, FileNote::Doubt(doubt) if doubt.kind == DoubtKind::ApostropheKept);
-        assert_eq!(report.notes.iter().any(is_of_apostrophe), is_noted);
-    }
+    let records = json!([{"=a": "+43 1", "b": "'=1", "c": "x;=1,'=2", "d": "'quoted'"}]);
+    store.set_from("t", &records).await.unwrap();
+    let table = text(&store, "t", OutputFormat::Csv).await;
+    let import = Import::new(&store, "copy").file_name("t.csv");
+    import.read(Cursor::new(table)).await.unwrap();
+    assert_eq!(crate::lists::shown(&store, "copy").await, records);
 }
 
 #[tokio::test]

@@ -22,6 +22,7 @@ pub(crate) struct Planned<'a> {
     /// The inserted or moved item, or else the number of the last add.
     subject: Option<Path<'static>>,
     skipped: Vec<PlanError>,
+    skipped_below: u64,
 }
 
 impl<'a> Planned<'a> {
@@ -49,6 +50,7 @@ impl<'a> Planned<'a> {
                 .map(|(_, path, _)| path.clone())
                 .or(plan.item.take()),
             skipped: std::mem::take(&mut plan.skipped),
+            skipped_below: plan.skipped_below,
         };
         if plan.edits.len() != edits.len() || !plan.edits.iter().all(is_given) {
             let adds = plan.adds.iter().map(|(step, ..)| *step);
@@ -77,7 +79,7 @@ impl<'a> Planned<'a> {
     pub(crate) fn finish(mut self, ordered: &mut Ordered) {
         let later = std::mem::take(&mut ordered.first_skipped).into_iter();
         let later = Vec::from_iter(later.map(|refusal| self.renumber(refusal)));
-        let count = self.skipped.len() as u64;
+        let count = self.skipped.len() as u64 + self.skipped_below;
         let skipped = self
             .skipped
             .drain(..)
