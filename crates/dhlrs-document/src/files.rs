@@ -102,6 +102,7 @@ pub fn attached_hashes(action: &Action) -> BTreeSet<&str> {
         Action::Insert { .. }
         | Action::Move { .. }
         | Action::Add(_)
+        | Action::Import(_)
         | Action::RequireNoChildren => BTreeSet::new(),
     }
 }

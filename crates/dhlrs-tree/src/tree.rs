@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::{
-    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Op, Snapshot, SubscriberId, Tree,
-    Value, marks,
+    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Op, Snapshot, SubscriberId, Value,
+    marks,
 };
 use dhlrs_document::{Context, LabelSeed, plan};
 use dhlrs_path::{Path, Pattern, Query};
@@ -360,21 +360,6 @@ impl ReactiveTree {
             self.show(outputs);
         }
     }
-}
-
-/// A list of scalars is one value, so a path into it would find nothing.
-fn refuse_item(tree: &Tree, path: &Path<'_>) -> Result<(), TreeError> {
-    let Some(list) = path.parent().and_then(|list| tree.node(&list)) else {
-        return Ok(());
-    };
-    if list.value().and_then(Value::as_list).is_none() {
-        return Ok(());
-    }
-    let message = format!(
-        "`{}` is a list of scalars, which is one value: read and write it whole",
-        list.label()
-    );
-    Err(TreeError::new(TreeErrorKind::WrongType, message))
 }
 
 fn attribute(node: Option<BagNode<'_>>, query: Query<'_>) -> Result<Found, TreeError> {

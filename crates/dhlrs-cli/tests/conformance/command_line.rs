@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::process::{Command, Output};
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use crate::server::{PROGRAM, Server, Servers};
 use crate::step::{Failure, Op, Outcome, Step, hours, last_label, text};

@@ -40,7 +40,8 @@ fn a_table_without_a_key_overwrites_no_other_rows() {
     assert_eq!(import(&world, &server, boats, &[]).err, "");
     let table = world.file("boats.csv", "boat\nIda\n");
     let words = ["import", "//main/day", text(&table)];
-    let refused = server.dhlrs(&world, &words).fails(2);
+    let done = server.dhlrs(&world, &words);
+    let refused = done.fails(2);
     assert!(
         refused.contains("--key") && refused.contains("--replace"),
         "{refused}"

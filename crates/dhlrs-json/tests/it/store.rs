@@ -35,7 +35,7 @@ impl Store {
             .value()
             .cloned()
             .map_or_else(|| node.branch().into(), Content::Value);
-        let json = serde_json::from_str(&content_json(&content, node.attributes(), false)).unwrap();
+        let json = serde_json::from_str(&content_json(&content, node.attributes())).unwrap();
         assert_eq!(node.to_type::<Json>().unwrap(), json);
         json
     }

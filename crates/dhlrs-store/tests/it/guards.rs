@@ -215,7 +215,7 @@ fn the_revision_of_an_edit_covers_the_fields_of_its_record() {
         let stale = requiring(Precondition::Revision(read), edit.clone());
         let refusal = bench.write(vec![set("done", true), stale]).unwrap_err();
         assert_eq!(refusal.kind(), RefusalKind::PreconditionFailed);
-        assert_eq!(bench.revision(), changed);
+        assert_eq!(bench.revision().number, changed);
 
         // The transaction's own edit of a field is no conflict.
         let fresh = requiring(Precondition::Revision(changed), edit);
