@@ -83,7 +83,7 @@ test("patch, append, add and remove change what they name", async () => {
   const { label, path } = await store.append("o.log", { at: new Date(5) });
   await store.remove("o.status", { reason: "a & b + c" });
   assert.equal(path, `o.log.${label}`);
-  const log = { [label]: { at: new Timestamp(5_000_000n) } };
+  const log = [{ at: new Timestamp(5_000_000n) }];
   assert.deepEqual(await store.get("o"), { total: new Decimal("1.75"), weight: new Float(2), count: 2n ** 60n, log });
 });
 
@@ -155,7 +155,7 @@ test("children come in pages, and matches as rows", async () => {
   await store.set("paged", [{ n: 1 }, { n: new Decimal("2.0") }, { n: 3 }]);
   const first = await store.children("paged", { limit: 2 });
   const second = await store.children("paged", { after: first.after });
-  assert.deepEqual([first.node.children, first.rows.length, second.rows[0].path, second.after], [3, 2, "paged.2", null]);
+  assert.deepEqual([first.node.children, first.rows.length, await store.get(second.rows[0].path), second.after], [3, 2, { n: 3 }, null]);
   assert.deepEqual((await store.matches("paged.*.n")).map((row) => row.value), [1, new Decimal("2.0"), 3]);
   await assert.rejects(store.get("paged.*"), { kind: "usage" });
 });

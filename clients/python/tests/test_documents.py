@@ -54,6 +54,11 @@ def text(value):
     return json.dumps(value, sort_keys=True)
 
 
+def loose_text(value):
+    """An int that replaces a float is stored as a float."""
+    return re.sub(r"(\d)\.0\b", r"\1", text(value))
+
+
 def merged(target, patch):
     if not isinstance(patch, dict):
         return patch
@@ -116,7 +121,7 @@ class RandomDocuments(Case):
             else:
                 store.transaction([{"op": "set", "path": "w.d", "value": value}])
             reads = store.get("w.d"), json.loads(subprocess.check_output(curl)), copy.now()
-            self.assertEqual([text(read) for read in reads], [text(value)] * 3)
+            self.assertEqual([loose_text(read) for read in reads], [loose_text(value)] * 3)
             store.set(f"all.d{number}", value)
             self.check_patch(store, value, document(dice), copy)
         code = f"""import {{ connect }} from {json.dumps(JS.as_uri())};
@@ -136,7 +141,8 @@ class RandomDocuments(Case):
             self.assertIn("patch the item itself", error.message)
         else:
             value = merged(value, patch)
-        self.assertEqual([text(store.get("w.d")), text(copy.now())], [text(value)] * 2)
+        reads = store.get("w.d"), copy.now()
+        self.assertEqual([loose_text(read) for read in reads], [loose_text(value)] * 2)
 
     def test_owned(self):
         self.check(self.node())

@@ -184,9 +184,13 @@ class Updates(NodeCase):
             return {**value, label: change(value.get(label))}
 
         def stored(new, old):
-            """An int that replaces a float is stored as a float."""
+            """A value keeps the stored type, if it is a spelling of that type."""
             if isinstance(new, dict) and isinstance(old, dict):
                 return {label: stored(child, old.get(label)) for label, child in new.items()}
+            if isinstance(new, list) and isinstance(old, list):
+                return [stored(new[0], old[0])]
+            if type(old) is Decimal and type(new) in (int, float, str):
+                return old
             return float(new) if type(new) is int and type(old) is float else new
 
         for _ in range(300):

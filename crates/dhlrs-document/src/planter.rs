@@ -160,7 +160,7 @@ impl<'a> Planter<'a> {
         }
         let mut attributes = old.map_or_else(Attributes::new, files::other_attributes);
         let (content, shape) = match document {
-            _ if let Some(file) = self.file(&label, document)? => {
+            _ if let Some(file) = self.file(document)? => {
                 attributes.merge(&file);
                 (PlantedContent::Value(Value::Null), None)
             }
@@ -203,7 +203,7 @@ impl<'a> Planter<'a> {
     }
 
     /// Returns the attributes of the file that a document attaches. `None`: the document is ordinary data.
-    fn file(&self, label: &Label, document: &Document) -> Result<Option<Attributes>, PlanError> {
+    fn file(&self, document: &Document) -> Result<Option<Attributes>, PlanError> {
         if !files::is_description(document) {
             return Ok(None);
         }
@@ -211,10 +211,9 @@ impl<'a> Planter<'a> {
             if self.style.is_typed {
                 return Ok(None);
             }
-            return Err(invalid(format!(
-                "the `$file` in `{label}` must have `hash` and `size`, and may have `name` and `type`; write your own key \
-                 as `$$file`"
-            )));
+            return Err(invalid(
+                "a `$file` must have `hash` and `size`, and may have `name` and `type`; write your own key as `$$file`",
+            ));
         };
         let old_files = self.old_files.get_or_init(|| {
             let below = self.top.iter().flat_map(BagNode::stored_walk);
@@ -227,7 +226,8 @@ impl<'a> Planter<'a> {
             return Ok(Some(attributes));
         }
         Err(PlanErrorKind::NoBlob.because(format!(
-            "`{label}` describes a file that this write cannot attach: upload the file to this store, or leave it out"
+            "this write cannot attach the file {}: upload it to this store, or leave it out",
+            blob.hash
         )))
     }
 

@@ -201,6 +201,16 @@ impl Writer<'_> {
         let write = write.and_then(|write| self.with_options(write, subject, receipt));
         match write.map_err(|failure| (None, failure))?.outcome().await {
             Ok(outcome) => Ok(self.readable(outcome)),
+            // Unlike a download, the write would not succeed later.
+            Err(error) if error.refusal() == Some(RefusalKind::NoBlob) => {
+                let step = error.edit();
+                let error = error.without_edit();
+                let kind = RefusalKind::NoBlob.name();
+                Err((
+                    step,
+                    Failure::new(StatusCode::CONFLICT, kind, error.message()),
+                ))
+            }
             Err(error) => {
                 let is_of_step =
                     error.refusal().is_some() && !error.is_outage() && !error.is_failed_check();
