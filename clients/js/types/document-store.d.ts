@@ -303,7 +303,7 @@ export class DocumentStore {
      * @param {string} url The result of `_url`.
      * @param {Request} request
      * @param {WriteOptions} [options]
-     * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
+     * @param {Pick<Target, "op" | "to">} [target] For an add, a move or a removal.
      */
     protected _write(url: string, request: Request, options?: WriteOptions, target?: Pick<Target, "op" | "to">): Promise<any>;
     #private;
