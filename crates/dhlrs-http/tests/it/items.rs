@@ -101,12 +101,15 @@ async fn a_change_of_rank_alone_reaches_each_reader() {
         stream.event().await;
         streams.push((stream, first));
     }
-    world.ok(&format!("PUT {LIST}/2%3F_pos"), r#""2 1""#).await;
+    let rows = world.json(&format!("{LIST}?children")).await;
+    let labels = [2, 0, 1].map(|at| rows["rows"][at]["label"].as_str().unwrap());
+    let first = format!(r#""{} 1""#, labels[0]);
+    world.ok(&format!("PUT {LIST}/2%3F_pos"), &first).await;
     for (mut stream, first) in streams {
         assert_eq!(stream.event().await.data.pointer(first), Some(&json!([2])));
     }
     let mut after = String::new();
-    for label in ["2", "0", "1"] {
+    for label in labels {
         let page = world.json(&format!("{LIST}?children&limit=1{after}")).await;
         assert_eq!(page["rows"][0]["label"], label);
         after = format!("&after={}", page["after"].as_str().unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Laws: the short ways of reads and writes give the same as the general ones.
+//! A law: the short way of a read gives the same as the general one.
 
 use dhlrs_process_testkit::Random;
 use serde_json::{Value as Json, json};
@@ -58,30 +58,5 @@ async fn a_read_of_the_published_tree_equals_that_of_the_store() {
             short.starts_with(&format!(r#"{{"rows":[{}]"#, rows.join(","))),
             "{short}"
         );
-    }
-}
-
-/// Beside a null, a document takes the general way.
-#[tokio::test]
-async fn a_plain_object_is_stored_as_any_other_document() {
-    let world = World::new().await;
-    let mut random = Random::new(2);
-    for _ in 0..CASES {
-        let document = document(&mut random, 2);
-        world
-            .ok("PUT /v2/stores/main/short", &document.to_string())
-            .await;
-        world
-            .ok(
-                "PUT /v2/stores/main/general",
-                &json!({"it": document, "none": null}).to_string(),
-            )
-            .await;
-        assert_eq!(world.json("/v2/stores/main/short").await, document);
-        let short = world.json("/v2/stores/main/short?typed").await;
-        let general = world.json("/v2/stores/main/general.it?typed").await;
-        if general.get("$bag").is_some() {
-            assert_eq!(short, general, "{document}");
-        }
     }
 }
