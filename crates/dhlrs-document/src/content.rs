@@ -21,7 +21,7 @@ pub(crate) struct Writer<'a> {
     /// The bag nodes that were written as a difference. Their entries keep their TTLs.
     pub(crate) updated: Vec<Path<'static>>,
     /// The bag nodes whose own TTL ends, although no edit replaces them.
-    pub(crate) cleared: Vec<Path<'static>>,
+    pub(crate) cleared: Vec<(Path<'static>, dhlrs_bag::NodeId)>,
 }
 
 impl<'a> Writer<'a> {
@@ -86,7 +86,8 @@ impl<'a> Writer<'a> {
             && old.resolver().is_none()
             && old.stored_walk().any(|below| has_ttl(below.node))
         {
-            self.cleared.extend(has_ttl(old).then(|| path.clone()));
+            self.cleared
+                .extend(has_ttl(old).then(|| (path.clone(), old.id())));
             self.difference(path, old, &planted, rearranges)?;
         } else {
             // A replica compares by label, and would otherwise treat a moved item as new.

@@ -25,7 +25,7 @@ pub(crate) fn has_file(row: BagNode<'_>) -> bool {
 }
 
 pub(crate) fn is_description(document: &Document) -> bool {
-    matches!(document, Document::Object(members) if members.len() == 1 && members[0].0.as_str() == marks::FILE)
+    fields(document).is_some()
 }
 
 /// Whether a document describes the file of this bag node.

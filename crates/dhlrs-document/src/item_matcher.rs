@@ -17,7 +17,7 @@ pub(crate) struct Pairing {
     pub(crate) sources: Vec<Option<usize>>,
     /// The old items whose match, or lack of one, is a guess.
     pub(crate) guessed: BTreeSet<usize>,
-    /// Each unmatched old item whose position a new item has taken, with that new item. The two share no value.
+    /// Each unmatched old item whose position a new item has taken, with that new item. The two share no telling value.
     pub(crate) in_place: Vec<(usize, usize)>,
 }
 
@@ -233,9 +233,16 @@ impl Pairs {
     }
 }
 
-/// Whether two items have an equal value under the same key, at any depth. A null says nothing about an item.
+/// Whether two items have an equal boolean under the same key, at any depth.
+pub(crate) fn share_a_flag(old: &Document, new: &Document) -> bool {
+    let is_flag = |part: &Document| matches!(part, Document::Scalar(Value::Bool(_)));
+    !features(old, is_flag).is_disjoint(&features(new, is_flag))
+}
+
+/// Whether two items have an equal value under the same key, at any depth. A null or a boolean says too little
+/// about an item.
 fn share_a_value(old: &Document, new: &Document) -> bool {
-    let is_value = |part: &Document| matches!(part, Document::Scalar(value) if !value.is_null());
+    let is_value = |part: &Document| matches!(part, Document::Scalar(value) if !matches!(value, Value::Null | Value::Bool(_)));
     !features(old, is_value).is_disjoint(&features(new, is_value))
 }
 

@@ -3,7 +3,7 @@
 
 use dhlrs_bag::document::{NewItem, Placement};
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{BagNode, Branch, Edit, Label, Position, Row, Value};
+use dhlrs_bag::{BagNode, Branch, Edit, Label, Position, Value};
 use dhlrs_path::Path;
 
 use crate::content::{Writer, by_labels};
@@ -145,15 +145,13 @@ pub(crate) fn opening(path: Path<'static>, list: BagNode<'_>) -> Result<Edit, Pl
         .stored_value()
         .and_then(Value::as_list)
         .unwrap_or_default();
-    let rows = values
-        .iter()
-        .enumerate()
-        .map(|(index, value)| Row::value(0, marks::scalar_label(index, value), value.clone()));
+    let rows =
+        marks::scalar_rows(values).ok_or_else(|| invalid("the list is too large to be edited"))?;
     let mut attributes = list.attributes().clone();
     attributes.merge(&marks::attribute(marks::SHAPE, Shape::List.name()));
     Ok(Edit::Set {
         path,
-        content: Some(Branch::from_rows(rows)?.into()),
+        content: Some(rows.into()),
         attributes: Some(attributes),
         position: None,
         overwrite: false,

@@ -6,12 +6,14 @@ use std::borrow::Cow;
 
 use dhlrs_bag::document::Action;
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Bag, BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Value};
+use dhlrs_bag::{
+    Bag, BagNode, Branch, Content, Edit, GuardedEdit, NodeId, Position, Precondition, Value,
+};
 use dhlrs_path::{Path, Step};
 
 use crate::Context;
 use crate::content::{Writer, by_labels};
-use crate::error::{PlanError, PlanErrorKind};
+use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::import::{self, ImportPlan};
 use crate::items::{self, list_mark, marking, opening};
 use crate::labels::UniqueLabels;
@@ -31,7 +33,9 @@ pub struct Plan<'a> {
     /// The bag nodes that were written as a difference. At and below them, new content keeps its TTL.
     pub updated: Vec<Path<'static>>,
     /// The bag nodes whose own TTL ends, although no edit replaces them.
-    pub cleared: Vec<Path<'static>>,
+    pub cleared: Vec<(Path<'static>, NodeId)>,
+    /// The given and the resolved path of each `set` with a position. Afterwards, the given one may select another item.
+    pub repositioned: Vec<(Path<'static>, Path<'static>)>,
     /// The path of the last inserted or moved item.
     pub item: Option<Path<'static>>,
     /// The steps that a batch has left out.
@@ -143,6 +147,28 @@ pub const fn position_at(index: i64) -> Position {
     }
 }
 
+/// Whether an edit of a later step replaces, removes or moves the number of an add, or a bag around it.
+fn overwrites_add(
+    tree: &Bag,
+    later: &GuardedEdit,
+    adds: &[(usize, Path<'static>, Value)],
+    step: usize,
+) -> bool {
+    let changes_content = match &later.edit {
+        Edit::Set { content, .. } => content.is_some(),
+        Edit::Remove { .. } => later.precondition != Some(Precondition::Missing),
+        Edit::Move { path, to, .. } => path != to,
+        Edit::SetAttributes { .. } | Edit::Merge { .. } | Edit::Sort { .. } => false,
+        _ => true,
+    };
+    let given = later.edit.path();
+    let path = by_labels(given, tree.stored_node(given));
+    let mut earlier = adds.iter().filter(|(own, ..)| *own < step);
+    changes_content
+        && given.query().is_none()
+        && earlier.any(|(_, added, _)| added.starts_with(&path) || path.starts_with(added))
+}
+
 struct Planner<'a, 't> {
     fork: Fork<'t>,
     style: Style<'t>,
@@ -153,6 +179,27 @@ struct Planner<'a, 't> {
 
 impl<'a> Planner<'a, '_> {
     fn step(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
+        let before = self.plan.edits.len();
+        self.convert(step)?;
+        let (tree, adds) = (self.fork.tree(), &self.plan.adds);
+        let mut edits = self.plan.edits[before..].iter();
+        if !adds.is_empty() && edits.any(|(_, edit)| overwrites_add(tree, edit, adds, self.step)) {
+            return Err(invalid(
+                "`add` steps are applied last, so this step must come before the `add` that it affects",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Records the bag node that a `set` with a position means.
+    fn note_position(&mut self, given: &Path<'static>, placed: &Path<'static>) {
+        let placed = by_labels(placed, self.fork.tree().stored_node(placed));
+        if placed != *given {
+            self.plan.repositioned.push((given.clone(), placed));
+        }
+    }
+
+    fn convert(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
         if let Edit::Document { path, action } = &step.edit {
             return self.document(path, action, step.precondition);
         }
@@ -219,6 +266,14 @@ impl<'a> Planner<'a, '_> {
         {
             position.get_or_insert(Position::Last);
         }
+        if let Edit::Set {
+            path,
+            position: Some(_),
+            ..
+        } = &planned.edit
+        {
+            self.note_position(given, path);
+        }
         let path = planned.edit.path();
         let node = || {
             self.fork
@@ -236,6 +291,18 @@ impl<'a> Planner<'a, '_> {
                     path: node.path(),
                     to: node.path(),
                     position: Some(position.clone()),
+                });
+            }
+            // A path below a null makes it a bag again, which must not be a list.
+            Edit::Set {
+                content: Some(Content::Value(Value::Null)),
+                ..
+            } => {
+                after = node().filter(|old| marks::is_marked_list(*old)).map(|old| {
+                    Edit::SetAttributes {
+                        path: old.path(),
+                        attributes: marks::attribute(marks::SHAPE, Value::Null),
+                    }
                 });
             }
             Edit::Merge { branch, .. } => node().map_or(Ok(()), |bag| check_merge(bag, branch))?,
@@ -312,6 +379,9 @@ impl<'a> Planner<'a, '_> {
             );
         }
         precondition.map_or(Ok(()), |condition| self.require(path, condition))?;
+        if matches!(action, Action::Set(_, placement) if placement.position.is_some()) {
+            self.note_position(given, path);
+        }
         let tree = self.fork.tree();
         let mut writer = Writer::new(tree, self.style);
         let mut import = ImportPlan::default();

@@ -85,8 +85,7 @@ impl Steps {
 
     /// Adds a step `{"op","path","value","if"}`, whose path is relative to `base`, and whose value is a document.
     ///
-    /// `op` is `set`, `remove`, `add`, `check`, `insert` or `move`. `if` is `missing`, `present` or a revision. A step
-    /// that edits the target of an earlier `add` is refused.
+    /// `op` is `set`, `remove`, `add`, `check`, `insert` or `move`. `if` is `missing`, `present` or a revision.
     pub fn push_json(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
         let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
         let path = path_below(base, "path", &step.path)?;
@@ -96,9 +95,6 @@ impl Steps {
             None if step.op == Op::Remove => Edit::Remove { path },
             None => check_edit(&path, *precondition.get_or_insert(Precondition::Present)).edit,
         };
-        if !matches!(step.op, Op::Add | Op::Check) {
-            check_adds(&edit, &self.edits)?;
-        }
         self.push(edit, precondition, unchanged_since);
         Ok(())
     }
@@ -221,24 +217,6 @@ fn condition_of(
             Err(_) => wrong("`if` must be `missing`, `present` or INCARNATION/REVISION"),
         },
     }
-}
-
-/// Refuses a step that changes the target of an earlier `add` step.
-fn check_adds(step: &Edit, earlier: &[GuardedEdit]) -> Result<(), TransactionError> {
-    let (path, action) = match step {
-        Edit::Document { path, action } => (path, Some(&**action)),
-        _ => (step.path(), None),
-    };
-    let is_in_the_way = earlier.iter().any(|earlier| {
-        matches!(&earlier.edit, Edit::Document { path: added, action } if matches!(**action, Action::Add(_))
-            && (added.starts_with(path) || path.starts_with(added)))
-    });
-    if is_in_the_way && !matches!(action, Some(Action::Insert { .. })) {
-        return Err(TransactionError::new(
-            "`add` steps are applied last, so this step must come before the `add` that it affects",
-        ));
-    }
-    Ok(())
 }
 
 fn document(json: &str) -> Result<Document, TransactionError> {

@@ -250,8 +250,8 @@ pub struct TransactionArgs {
     /// Records a reason with the changes; `dhlrs log` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// In a replicated store: labels the records of a new list uniquely, and not 0, 1, 2
-    #[arg(long)]
+    /// Has no effect
+    #[arg(long, hide = true)]
     pub unique_labels: bool,
     /// The `--if-locked` precondition.
     #[command(flatten)]

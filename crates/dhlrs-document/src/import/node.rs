@@ -64,7 +64,7 @@ impl<'a> FileNode<'a> {
 
     /// Whether the bag node is a `$file` description.
     pub(super) fn is_file(self) -> bool {
-        let is_named = |row: &Row| row.label.as_str() == marks::FILE;
+        let is_named = |row: &Row| row.label.as_str() == marks::FILE && row.value.is_none();
         self.below.first().is_some_and(is_named)
             && !self.is_continued()
             && self.children().count() == 1

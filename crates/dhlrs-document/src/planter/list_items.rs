@@ -61,11 +61,12 @@ impl<'a> Planter<'a> {
         let sources = self.pair(&old, items, list)?;
         let is_bag = list.is_some_and(|list| marks::items(list).is_some());
         self.rearranges |= !is_bag && !old.is_empty();
-        // The numeric labels of an earlier release stay only as long as they are the positions.
-        let keeps_numbers = sources
-            .iter()
-            .enumerate()
-            .all(|(index, source)| source.is_some_and(|from| old[from].label.parse() == Ok(index)));
+        // The numeric labels of an earlier release stay if they are the positions, or if no item comes, goes or moves.
+        let keeps_numbers = sources.iter().enumerate().all(|(index, source)| {
+            source.is_some_and(|from| {
+                from == index && (old.len() == items.len() || old[from].label.parse() == Ok(index))
+            })
+        });
         let mut taken = BTreeSet::from_iter(old.iter().map(|item| item.label.clone()));
         let mut children = Vec::with_capacity(items.len());
         let mut ranks = Vec::with_capacity(items.len());
@@ -74,7 +75,9 @@ impl<'a> Planter<'a> {
             let node = source.map_or_else(|| self.newcomer(item), |source| source.node);
             let kept = source.map(|source| &source.label);
             let label = match kept {
-                Some(label) if keeps_numbers || is_opaque(label) => label.clone(),
+                Some(label) if keeps_numbers && marks::is_item(label) || is_opaque(label) => {
+                    label.clone()
+                }
                 _ => {
                     let wanted = match node.map(|node| node.label()) {
                         Some(label) if is_opaque(label) => Some(label.clone()),
@@ -183,13 +186,25 @@ impl<'a> Planter<'a> {
                 }
             } else if node.is_some_and(|node| self.has_undeclared(node)) {
                 return Err(PlanErrorKind::WrongType.because(format!(
-                    "item #{to} of `{}` has changed in all its fields, so it may be a new item. The stored one has \
-                     fields that the type does not declare: give each item an `id`, or remove the item first",
+                    "item #{to} of `{}` has changed so much that it may be a new item. The stored one has fields \
+                     that the type does not declare: give each item an `id`, or remove the item first",
                     name()
                 )));
+            } else if item_matcher::share_a_flag(views[from], &items[to])
+                && node.is_some_and(|node| !self.has_metadata(node))
+            {
+                // The item was probably edited, and it has nothing to pass on but its label.
+                sources[to] = Some(from);
             }
         }
         Ok(sources)
+    }
+
+    fn has_metadata(&self, item: BagNode<'_>) -> bool {
+        let below = item.stored_walk().map(|below| below.node);
+        below
+            .chain([item])
+            .any(|node| self.style.has_own_metadata(node))
     }
 
     fn has_undeclared(&self, item: BagNode<'_>) -> bool {

@@ -96,6 +96,14 @@ fn a_stored_list_with_numeric_labels_is_addressed_by_label_until_it_is_saved() {
 
     store.write(
         "doc",
+        set(
+            &json!([{"t": "wash", "n": 1}, {"t": "fold", "done": true}]),
+            false,
+        ),
+    );
+    assert_eq!(labels(&store), ["0", "2"]);
+    store.write(
+        "doc",
         set(&json!([{"t": "fold", "done": true}, {"t": "iron"}]), false),
     );
     run(&mut store, [removal("doc.0")]);
@@ -178,7 +186,7 @@ fn a_list_under_a_merge_policy_stays_one_value() {
 #[test]
 fn the_labels_of_a_first_list_are_fixed() {
     let [store, _] = stores(&json!([{"a": 1.0, "b": ["x", null]}, 7]));
-    assert_eq!(labels(&store), ["", ""]);
+    assert_eq!(labels(&store), ["0-00000rvh4hn9e", "0-00001hutr9boe"]);
 }
 
 #[test]
@@ -200,6 +208,10 @@ fn an_item_that_stays_keeps_its_label_attributes_and_types() {
 fn a_position_alone_passes_nothing_to_another_item() {
     for (old, new) in [
         (json!([{"name": "Bob"}]), json!([{"name": "Eve"}])),
+        (
+            json!([{"name": "Bob", "on": true}]),
+            json!([{"name": "Eve", "on": true}]),
+        ),
         (json!(["Bob"]), json!(["Eve"])),
     ] {
         for mut store in stores(&old) {
@@ -230,6 +242,36 @@ fn an_update_does_not_guess_the_owner_of_undeclared_fields() {
     let eve = Document::from_type(&json!([{"name": "Eve"}])).unwrap();
     let refusal = basis.difference(&eve, LabelSeed::default()).unwrap_err();
     assert_eq!(refusal.kind, PlanErrorKind::WrongType);
+}
+
+#[test]
+fn a_step_must_not_take_away_the_number_of_an_earlier_add() {
+    let [mut store, _] = stores(&json!([{"n": 1}, {"n": 10}]));
+    let add = step("doc.0.n", Action::Add(1.into()));
+    assert!(store.run(&[add.clone(), removal("doc.#0")], false).is_err());
+    assert!(store.run(&[add, removal("doc.#1")], false).is_ok());
+}
+
+#[test]
+fn a_null_ends_a_list_and_a_file_key_with_a_string_is_data() {
+    let [mut store, _] = stores(&json!([{"n": 1}]));
+    run(
+        &mut store,
+        [put("doc", Value::Null), put("doc.5", 1), put("doc.name", 2)],
+    );
+    assert_eq!(store.json("doc"), json!({"5": 1, "name": 2}));
+    store.write("doc", set(&json!({"$file": "report.pdf"}), false));
+    assert_eq!(
+        store
+            .bag()
+            .root()
+            .child("doc")
+            .unwrap()
+            .child("$file")
+            .unwrap()
+            .value(),
+        Some(&"report.pdf".into())
+    );
 }
 
 #[test]

@@ -103,6 +103,25 @@ async fn a_save_keeps_the_deadlines_of_its_fields_and_clears_its_own() {
     assert_eq!(store.get_into("p").await.unwrap(), pumps(&[2]).pop());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_ttl_reaches_the_item_that_its_position_has_named() {
+    let ([store, _], _nodes) = stores().await;
+    let minute = Duration::from_secs(60);
+    store.set_from("l", &pumps(&[1, 2])).await.unwrap();
+    let moved = store
+        .set_from("l.0", &pumps(&[1])[0])
+        .position(dhlrs_bag::Position::Last);
+    moved.ttl(minute).await.unwrap();
+    store.set_from("tags", &["a", "b"]).await.unwrap();
+    store.expire("tags.0", minute).await.unwrap();
+    tokio::time::sleep(2 * minute).await;
+    assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[2])));
+    assert_eq!(
+        store.get_into("tags").await.unwrap(),
+        Some(["b".to_owned()])
+    );
+}
+
 #[tokio::test]
 async fn a_set_type_and_an_alias_in_an_item_mix_up_nothing() {
     let (stores, _nodes) = stores().await;

@@ -180,6 +180,10 @@ impl Store {
 }
 
 pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>) -> Answer {
+    // An item of a list of scalars gets a bag node only with its first TTL.
+    if dhlrs_bag::marks::scalar_at(&head.bag, path).is_some() {
+        return Ok(Reply::TimeToLive(None));
+    }
     let node = head.bag.node(path).ok_or_else(|| missing(path))?;
     let deadline = head.deadlines.get(node.id());
     let by_deadline = deadline.map(|(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms));

@@ -1,6 +1,8 @@
 //! The deadlines that a write sets and clears.
 
-use dhlrs_bag::{BagNode, Edit, NodeId, Tree, marks};
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Edit, NodeId, Precondition, Tree, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind, Ttl};
 
@@ -8,11 +10,42 @@ use crate::durable::deadline::Deadline;
 use crate::state::deadlines::Deadlines;
 use crate::write::order::Edits;
 
+/// The paths that a writer has read, and has a precondition on.
+#[derive(Debug, Default)]
+pub(crate) struct ReadPaths<'a>(BTreeSet<&'a str>);
+
+impl<'a> ReadPaths<'a> {
+    pub(crate) fn of(edits: Edits<'a>) -> Self {
+        let guarded = edits.extras.iter().filter_map(|extra| match extra {
+            Extra::Unchanged { path, .. } => Some(path),
+            _ => None,
+        });
+        let compared = edits.edits.iter().filter(|edit| {
+            matches!(
+                edit.precondition,
+                Some(Precondition::Revision(_) | Precondition::OwnRevision(_))
+            )
+        });
+        Self(
+            guarded
+                .chain(compared.map(|edit| edit.edit.path()))
+                .map(Path::as_str)
+                .collect(),
+        )
+    }
+
+    /// Whether new content at this path clears its deadline. It does, unless the writer has read the old content.
+    pub(crate) fn clears_deadline(&self, written: &Path<'_>) -> bool {
+        !(0..=written.depth()).any(|depth| self.0.contains(written.head(depth).as_str()))
+    }
+}
+
 /// Gathers the deadlines of one write.
 #[derive(Debug)]
 pub(crate) struct Expiring<'a> {
     pub(crate) present: &'a Deadlines,
     edits: Edits<'a>,
+    read: ReadPaths<'a>,
     record: Vec<(NodeId, Option<Deadline>)>,
 }
 
@@ -33,6 +66,11 @@ impl<'a> Expiring<'a> {
         Ok(Self {
             present,
             edits,
+            read: if present.was_used {
+                ReadPaths::of(edits)
+            } else {
+                ReadPaths::default()
+            },
             record: Vec::new(),
         })
     }
@@ -48,7 +86,7 @@ impl<'a> Expiring<'a> {
             && path.query().is_none()
             && let Some(node) = tree.stored_node(path)
             && self.present.get(node.id()).is_some()
-            && self.edits.clears_deadline(path)
+            && self.read.clears_deadline(path)
         {
             self.record.push((node.id(), None));
             if Extra::ttls(self.edits.extras).all(|(given, _)| given != path) {

@@ -75,21 +75,6 @@ impl<'a> Edits<'a> {
         self.edits.len() + Extra::adds(self.extras).count()
     }
 
-    /// Whether the writer has read a bag node, and has a precondition on it.
-    pub(crate) fn is_update_of(self, written: &Path<'_>) -> bool {
-        let guards = |extra: &Extra| matches!(extra, Extra::Unchanged { path, .. } if written.starts_with(path));
-        self.extras.iter().any(guards)
-    }
-
-    /// Whether new content at this path clears its deadline. It does, unless the writer has read the old content.
-    pub(crate) fn clears_deadline(self, written: &Path<'_>) -> bool {
-        let guards = |edit: &GuardedEdit| {
-            matches!(edit.precondition, Some(Precondition::Revision(_)))
-                && written.starts_with(edit.edit.path())
-        };
-        !self.is_update_of(written) && !self.edits.iter().any(guards)
-    }
-
     fn parts(self) -> impl Iterator<Item = Part<'a>> {
         let adds = Extra::adds(self.extras).map(|(path, amount)| Part::Add(path, amount));
         self.edits.iter().map(Part::Edit).chain(adds)

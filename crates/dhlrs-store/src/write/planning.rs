@@ -3,12 +3,13 @@
 use std::borrow::Cow;
 
 use dhlrs_bag::document::Action;
-use dhlrs_bag::{Edit, GuardedEdit};
-use dhlrs_document::{Context, Plan, PlanError, plan};
+use dhlrs_bag::{Edit, GuardedEdit, NodeId, Precondition, marks};
+use dhlrs_document::{Context, Plan, PlanError, check_edit, plan};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Intent, Refusal};
 
 use crate::state::head::Head;
+use crate::write::expiry::ReadPaths;
 use crate::write::order::{Edits, Ordered};
 
 /// An intent with plain edits, and the way back to the steps of its caller.
@@ -21,6 +22,8 @@ pub(crate) struct Planned<'a> {
     has_several: bool,
     /// The inserted or moved item, or else the number of the last add.
     subject: Option<Path<'static>>,
+    /// The bag nodes whose TTL ends, although no edit replaces them.
+    cleared: Vec<NodeId>,
     skipped: Vec<PlanError>,
     skipped_below: u64,
 }
@@ -36,6 +39,12 @@ impl<'a> Planned<'a> {
             let add = Edit::document(path.clone(), Action::Add(amount.clone()));
             edits.to_mut().push(add.into());
         }
+        // An item of a list of scalars needs a bag node for its TTL. Any step on its path gives it one.
+        for (path, _) in Extra::ttls(&given.extras) {
+            if given.edits.is_empty() && marks::scalar_at(&head.bag, path).is_some() {
+                edits.to_mut().push(check_edit(path, Precondition::Present));
+            }
+        }
         let has_several = Edits::of(given).len() > 1;
         let mut plan =
             plan(&head.bag, &edits, context).map_err(|error| refusal(error, has_several))?;
@@ -49,10 +58,19 @@ impl<'a> Planned<'a> {
                 .last()
                 .map(|(_, path, _)| path.clone())
                 .or(plan.item.take()),
+            cleared: Vec::from_iter(plan.cleared.iter().filter_map(|(path, id)| {
+                ReadPaths::of(Edits::of(given))
+                    .clears_deadline(path)
+                    .then_some(*id)
+            })),
             skipped: std::mem::take(&mut plan.skipped),
             skipped_below: plan.skipped_below,
         };
-        if plan.edits.len() != edits.len() || !plan.edits.iter().all(is_given) {
+        if plan.edits.len() != given.edits.len()
+            || !plan.adds.is_empty()
+            || !plan.repositioned.is_empty()
+            || !plan.edits.iter().all(is_given)
+        {
             let adds = plan.adds.iter().map(|(step, ..)| *step);
             planned.steps = plan
                 .edits
@@ -87,6 +105,9 @@ impl<'a> Planned<'a> {
         let mut refusals = Vec::from_iter(skipped.chain(later));
         refusals.sort_by_key(Refusal::edit);
         ordered.skip(count, refusals);
+        ordered
+            .deadlines
+            .splice(..0, self.cleared.into_iter().map(|id| (id, None)));
         ordered.subject = self.subject;
     }
 }
@@ -102,13 +123,18 @@ fn refusal(error: PlanError, names_step: bool) -> Refusal {
 }
 
 fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
-    let keeps_ttl = |path: &Path<'_>| !given.atomic || !Edits::of(given).clears_deadline(path);
-    let cleared = plan.cleared.into_iter().filter(|path| !keeps_ttl(path));
-    let cleared = cleared.map(|path| Extra::Expire { path, ttl: None });
-    let options = given
-        .extras
-        .iter()
-        .filter(|extra| !matches!(extra, Extra::Add { .. }));
+    let placed = |given: &Path<'static>| {
+        let found = plan.repositioned.iter().rfind(|(own, _)| own == given);
+        found.map_or(given, |(_, placed)| placed).clone()
+    };
+    let options = given.extras.iter().filter_map(|extra| match extra {
+        Extra::Add { .. } => None,
+        Extra::Expire { path, ttl } => Some(Extra::Expire {
+            path: placed(path),
+            ttl: *ttl,
+        }),
+        other => Some(other.clone()),
+    });
     // The planner has read these bag nodes, like a caller that guards its update.
     let revision = head.revision_at(head.revision).into();
     let read = plan
@@ -132,10 +158,6 @@ fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
         stamp: given.stamp,
         cause: given.cause.clone(),
         emitted: given.emitted.clone(),
-        extras: cleared
-            .chain(options.cloned())
-            .chain(read)
-            .chain(adds)
-            .collect(),
+        extras: options.chain(read).chain(adds).collect(),
     }
 }

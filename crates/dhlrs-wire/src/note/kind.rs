@@ -88,7 +88,7 @@ impl NoteKind {
             ),
             Self::TtlCleared => (
                 "give --ttl with each `set`, or set only the changed fields",
-                "give the TTL with each such write, or use `update` or a patch, which keep it",
+                "give the TTL with each such write, or use `update`, which keeps it",
             ),
             Self::FilesOnlyHere => (
                 "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",
