@@ -119,7 +119,7 @@ export class DocumentStore {
    * @param {GetOptions} [options]
    * @returns {Promise<{ value: Stated<T>, revision: string, notes?: import("./warnings.js").Note[] } | undefined>}
    */
-  async read(path = "", { at, reach, files, signal, ...others } = {}) {
+  async read(path = "", { at, reach, signal, ...others } = {}) {
     warnOfQuery(others);
     const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
     return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
@@ -253,7 +253,7 @@ export class DocumentStore {
   }
 
   /** @type {DocumentStore["watch"]} */
-  async *#changes(path = "", { state = true, typed = false, items, files, ...options } = {}) {
+  async *#changes(path = "", { state = true, typed = false, items, ...options } = {}) {
     const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items };
     for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
       yield* (query.typed ? typedChangesOf : documentChangesOf)(name, this.#nodes.parse(data), pathOf(path), id);
@@ -599,9 +599,9 @@ export class DocumentStore {
    * @param {Query & Pick<StreamOptions, "onConnection">} options
    * @returns {import("./view.js").Source}
    */
-  #source(path, { onConnection, files, ...query }) {
+  #source(path, { onConnection, ...query }) {
     const pattern = pathOf(path);
-    const isQuery = isPattern(path) || Object.keys(query).length > 0;
+    const isQuery = isPattern(path) || Object.keys(query).some((name) => name !== "files");
     const options = isQuery ? optionsOf(query) : { whole: true };
     return {
       isQuery,

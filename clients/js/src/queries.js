@@ -32,9 +32,9 @@ import { warn, warnOfQueryNotes } from "./warnings.js";
 export const ROWS = 1_000;
 
 /** @param {Query} query */
-export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, files, ...unknown }) {
+export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, ...unknown }) {
   // A misspelt `where` would find every record.
-  for (const name of Object.keys(unknown)) throw new TypeError(`${name} is not an option of a query`);
+  for (const name of Object.keys(unknown)) if (name !== "files") throw new TypeError(`${name} is not an option of a query`);
   return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
 }
 

@@ -61,9 +61,10 @@ function snapshotOf(content) {
 }
 
 /** @type {(request: Request, options?: WriteOptions & { files?: boolean }) => Request} */
-export function withOptions(request, { if: condition, ttlMs, reason, signal, files, ...unknown } = {}) {
+export function withOptions(request, { if: condition, ttlMs, reason, signal, ...unknown } = {}) {
   // A misspelt condition would make the write unconditional.
-  for (const name of Object.keys(unknown)) throw new TypeError(`${name} is not an option of a write: use if, ttlMs, reason, signal`);
+  const name = Object.keys(unknown).find((own) => own !== "files");
+  if (name) throw new TypeError(`${name} is not an option of a write: use if, ttlMs, reason, signal`);
   const headers = { ...request.headers };
   const lock = typeof condition === "object" ? condition?.holder : undefined;
   const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);

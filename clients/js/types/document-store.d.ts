@@ -63,7 +63,7 @@ export class DocumentStore {
      * @param {GetOptions} [options]
      * @returns {Promise<{ value: Stated<T>, revision: string, notes?: import("./warnings.js").Note[] } | undefined>}
      */
-    read<T = any>(path?: Path, { at, reach, files, signal, ...others }?: GetOptions): Promise<{
+    read<T = any>(path?: Path, { at, reach, signal, ...others }?: GetOptions): Promise<{
         value: Stated<T>;
         revision: string;
         notes?: import("./warnings.js").Note[];
