@@ -76,7 +76,7 @@ pub fn expanded(tree: &Tree, pattern: &Pattern) -> Result<Option<Snapshot>, TooM
         {
             let mark = marks::attribute(marks::SHAPE, Shape::List.name());
             copy.tree_mut().edit(list.at, |slot| {
-                slot.edit_extra(|extra| _ = extra.attributes.merge(&mark))
+                slot.edit_extra(|extra| extra.attributes.merge(&mark))
             });
         }
     }

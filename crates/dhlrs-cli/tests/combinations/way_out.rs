@@ -244,7 +244,24 @@ fn rows_of(hit: &Hit) -> Vec<ReadRow> {
 /// The part of a record that the read interface guarantees to deliver.
 fn promised(case: Case, record: &Tree) -> Tree {
     match (case.way_out, case.event) {
-        (WayOut::Topic, _) => Tree(values_only(&record.without_attributes().0)),
+        // The model and a topic describe a file differently, so its hash stands for it.
+        (WayOut::Topic, _) => {
+            let mut record = record.clone();
+            for field in record
+                .0
+                .as_object_mut()
+                .into_iter()
+                .flat_map(|own| own.values_mut())
+            {
+                if let Some(hash) = field
+                    .get(crate::model::BLOB)
+                    .or(field.pointer("/$file/hash"))
+                {
+                    *field = hash.clone();
+                }
+            }
+            Tree(values_only(&record.without_attributes().0))
+        }
         (WayOut::Rule | WayOut::ChainedRule, _) => Tree(values_only(&record.0)),
         // A forward does not take back the changes that a restore has undone.
         (WayOut::Forward, Event::Restore) => {

@@ -114,7 +114,7 @@ fn ambiguous_numbers_and_times_get_a_note() {
         let done = desk.import(
             "t.csv",
             format!("k;v\na;{cell}\n"),
-            &format!("//main/t --types {types}"),
+            &format!("//main/t --replace --types {types}"),
         );
         says(&done, 0, &[note]);
         assert_eq!(desk.typed("//main/t.0.v"), typed);

@@ -101,6 +101,7 @@ fn yaml_that_other_readers_take_differently_draws_a_note() {
         let done = desk.import("v.yaml", format!("a: 1\nv: {written}\n"), "//main/c");
         says(&done, 0, &["line 2", written, note, "quotes"]);
         assert_eq!(desk.typed("//main/c.v"), typed);
+        desk.run("rm //main/c").ok();
     }
 }
 

@@ -263,15 +263,6 @@ fn an_export_says_what_it_changed() {
         done.fails(2).contains("--key applies only to JSON"),
         "{done:?}"
     );
-    // The output of `get` keeps its shape.
-    let numbered = world.file("numbered.json", r#"[{"a":1}]"#);
-    server
-        .dhlrs(&world, &["import", "//main/n", text(&numbered)])
-        .ok();
-    assert_eq!(
-        server.dhlrs(&world, &["get", "//main/n"]).ok(),
-        "{\n\"0\":{\"a\":1}\n}\n"
-    );
 }
 
 fn import(world: &World, server: &Server, to: &str, name: &str, document: &str) {

@@ -159,10 +159,6 @@ fn a_followed_export_waits_for_its_bag_and_renders_lists() {
             .ok();
         assert_eq!(follower.line(), list);
     }
-    assert!(
-        server
-            .dhlrs(&world, &["get", "//main/hosts"])
-            .err
-            .contains("`dhlrs export` prints lists")
-    );
+    let printed = server.dhlrs(&world, &["get", "//main/hosts"]);
+    assert_eq!(printed.ok().replace('\n', ""), r#"[{"n":1},{"n":2}]"#);
 }

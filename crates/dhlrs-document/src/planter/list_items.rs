@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::document::Document;
 use dhlrs_bag::marks::{self, Rank};
-use dhlrs_bag::{Attributes, BagNode, Label, Value};
+use dhlrs_bag::{Attributes, BagNode, LIST_ITEMS_MAX, Label, Value};
 
 use super::Planter;
 use crate::digest::digest;
@@ -33,7 +33,9 @@ impl<'a> Planter<'a> {
     pub(super) fn flat(&self, items: &[Document], old: Option<BagNode<'a>>) -> Option<Value> {
         let style = self.style;
         let stored = old.and_then(|old| old.stored_value()?.as_list());
-        let list = flat_list(items, stored.unwrap_or_default(), style.is_typed)?;
+        if !items.iter().all(|item| matches!(item, Document::Scalar(_))) {
+            return None;
+        }
         let needs_bag = match (old, stored) {
             (Some(old), _) if old.parent().is_none() => true,
             (Some(old), Some(stored)) => {
@@ -49,7 +51,17 @@ impl<'a> Planter<'a> {
             }
             _ => false,
         };
-        (!needs_bag).then_some(list)
+        if needs_bag {
+            return None;
+        }
+        let values = match old.and_then(marks::items) {
+            Some(nodes) => {
+                let values = nodes.iter().filter_map(|node| node.stored_value().cloned());
+                Cow::Owned(values.take(LIST_ITEMS_MAX).collect())
+            }
+            None => Cow::Borrowed(stored.unwrap_or_default()),
+        };
+        flat_list(items, &values, style.is_typed)
     }
 
     pub(super) fn items(
