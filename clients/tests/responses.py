@@ -233,6 +233,7 @@ def expire_and_attach(call: Caller, store: str) -> None:
     call("POST", f"{store}/log?typed&ttl=1h", {"$value": 1, "attrs": {}}, 201)
     call("PUT", f"{store}/box/file?attachment&name=a.txt", "text", Content_Type="text/plain")
     call("GET", f"{store}/box/file?attachment")
+    call("POST", f"{store.replace('/stores/', '/transactions/')}?upload&name=a.json", {"a": 1})
     call("PATCH", f"{store}/box?ttl=1h&reason=test", {"file": None})
 
 
@@ -261,7 +262,6 @@ def edit_documents(call: Caller, store: str) -> None:
     call("PATCH", f"{store}/box", {"a": 1})
     transactions = store.replace("/stores/", "/transactions/")
     call("POST", transactions, [{"op": "remove", "path": "box"}])
-    call("POST", f"{transactions}?upload&name=a.json", {"a": 1})
     call("GET", f"{store}/todo", status=304, If_None_Match="*")
 
 

@@ -177,7 +177,7 @@ impl Importer<'_> {
         }
         let is_object = new.row.value.is_none() && !new.is_list() && !new.is_file();
         if self.rules.mode == ImportMode::IfMissing
-            && old.is_some_and(|old| !is_empty_root(old) && !(is_object && old.is_bag()))
+            && old.is_some_and(|old| !(is_empty_root(old) || is_object && old.is_bag()))
         {
             return Ok(());
         }

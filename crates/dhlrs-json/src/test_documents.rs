@@ -93,7 +93,7 @@ impl TestRecords for TestReplica {
                 .map_or(error.into(), Into::into));
         }
         self.write_steps(&settlement.edits, true)?;
-        Ok(self.settle(&path, false)?)
+        self.settle(&path, false)
     }
 }
 
@@ -116,9 +116,8 @@ impl TestDocuments for TestReplica {
     }
 
     fn set_from<T: Serialize + ?Sized>(&mut self, path: &str, value: &T) -> Outcome<()> {
-        Ok(self
-            .write_steps(&[Edit::set_from(path.parse()?, value)?.into()], false)
-            .map(drop)?)
+        self.write_steps(&[Edit::set_from(path.parse()?, value)?.into()], false)
+            .map(drop)
     }
 
     fn update<T: Serialize + DeserializeOwned, R: Into<Option<T>>>(
@@ -140,7 +139,7 @@ impl TestDocuments for TestReplica {
             return self.set_from(path, &new);
         };
         let edits = basis.difference(&Document::from_type(&new)?, self.label_seed())?;
-        Ok(self.write_steps(&edits, true).map(drop)?)
+        self.write_steps(&edits, true).map(drop)
     }
 
     fn append_from<T: Serialize + ?Sized>(
@@ -170,7 +169,7 @@ impl TestDocuments for TestReplica {
             list: Some(list.parse()?),
             position: position_at(at),
         };
-        Ok(self.write_steps(&[Edit::document(item.parse()?, action).into()], false)?)
+        self.write_steps(&[Edit::document(item.parse()?, action).into()], false)
     }
 
     fn conflicts(&self) -> Vec<FoundConflict> {
@@ -195,5 +194,5 @@ fn insert(
         },
         shape: None,
     };
-    Ok(replica.write_steps(&[Edit::document(bag.parse()?, action).into()], false)?)
+    replica.write_steps(&[Edit::document(bag.parse()?, action).into()], false)
 }
