@@ -109,7 +109,11 @@ impl Release {
     fn has_main_of_the_hub(&self, server: &Server, node: &str, lease_end: Duration) {
         match (UNIX_EPOCH + lease_end).duration_since(SystemTime::now()) {
             Ok(left) if left > LEASE_MARGIN => {
-                self.exports_the_same(server, node, "main");
+                // The exports of the releases lack the expiry time.
+                let shown = self.ask(server, &["export", "//main", "--typed"]);
+                let (before, rest) = shown.split_once(r#""_ttl_ends":{"$dt":"#).unwrap();
+                let lasting = before.to_owned() + rest.split_once('}').unwrap().1;
+                assert_eq!(lasting, self.read(&format!("{node}.main.json")));
                 let lease = json(&self.ask(server, &["expire", "//main/lease", "--json"]));
                 let shown = Duration::from_millis(lease["ttl_ms"].as_u64().unwrap());
                 assert!(shown.abs_diff(left) < LEASE_MARGIN, "{lease}, not {left:?}");
