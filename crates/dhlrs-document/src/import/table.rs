@@ -125,7 +125,10 @@ impl Importer<'_> {
         // The key and the empty cells add no field.
         let adds = |cell: &&Row| {
             let text = cell_text(cell.value.as_ref().unwrap_or(&Value::Null), false);
-            let is_label = is_column(cell, LABEL_COLUMN) && text == new.row.label.as_str();
+            let is_label = is_column(cell, LABEL_COLUMN)
+                && [&new.row.label, old.label()]
+                    .iter()
+                    .any(|label| label.as_str() == text);
             !text.is_empty() && !is_label && self.rules.key.as_deref() != Some(&cell.label)
         };
         let added = Vec::from_iter(new.below.iter().filter(adds));
@@ -277,7 +280,11 @@ fn named_children(bag: BagNode<'_>) -> Vec<(String, BagNode<'_>)> {
 }
 
 fn shown(column: &str, text: &str) -> Option<(Text, Document)> {
-    (!text.is_empty()).then(|| (Text::new(column), Document::Scalar(text.into())))
+    // An export writes the labels of a list if a row would otherwise be blank. They are no content.
+    let is_label = column.trim_start_matches('_') == LABEL_COLUMN
+        && marks::is_item(text)
+        && !marks::is_number(text);
+    (!text.is_empty() && !is_label).then(|| (Text::new(column), Document::Scalar(text.into())))
 }
 
 /// If the name of a generated column collides with a field name, an export prefixes it with underscores.

@@ -96,7 +96,8 @@ async fn rows_without_a_key_only_extend_the_stored_rows() {
 #[tokio::test]
 async fn an_item_that_stays_keeps_its_attributes_types_and_ttl() {
     let (_node, stores) = both_kinds().await;
-    for store in &stores {
+    // A replica has no TTLs.
+    for (store, expires) in stores.iter().zip([true, false]) {
         for mode in [|import| import, Import::replace] {
             read(
                 import(store),
@@ -106,10 +107,12 @@ async fn an_item_that_stays_keeps_its_attributes_types_and_ttl() {
             store.set("l.0?owner", "ann").await.unwrap();
             store.set("l.1?owner", "bob").await.unwrap();
             let price = store.get("l.1.price").await.unwrap().unwrap().row.name;
-            store
-                .expire(&price, Duration::from_secs(3_600))
-                .await
-                .unwrap();
+            if expires {
+                store
+                    .expire(&price, Duration::from_secs(3_600))
+                    .await
+                    .unwrap();
+            }
             read(
                 mode(import(store)),
                 json!([{"id": "x"}, {"id": "b", "price": "2.50"}]),
@@ -118,7 +121,7 @@ async fn an_item_that_stays_keeps_its_attributes_types_and_ttl() {
             let typed = text(store, "l", OutputFormat::TypedJson).await;
             assert!(typed.contains("bob") && !typed.contains("ann"), "{typed}");
             assert!(typed.contains(r#"{"$dec":"2.50"}"#), "{typed}");
-            assert!(store.time_to_live(&price).await.unwrap().is_some());
+            assert_eq!(store.time_to_live(&price).await.unwrap().is_some(), expires);
             store.remove("l").await.unwrap();
         }
     }
