@@ -3,6 +3,7 @@
 pub(crate) mod attachments;
 pub(crate) mod documents;
 pub(crate) mod expiry;
+mod file_rights;
 pub(crate) mod lock;
 
 use std::sync::Arc;
@@ -191,7 +192,7 @@ impl Writer<'_> {
             self.check_rights(&step.edit)
                 .map_err(|failure| (Some(index), failure))?;
         }
-        let checked = files::check(self, &steps.edits).await;
+        let checked = file_rights::check(self, &steps.edits).await;
         checked.map_err(|failure| (None, failure))?;
         let only = (steps.edits.len() == 1 && steps.guards.is_empty()).then_some(0);
         let write = self
