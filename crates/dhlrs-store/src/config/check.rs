@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Edit, Shown, Tree, Value};
+use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Edit, Shown, Tree, Value, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 use dhlrs_rules::RecordCheck;
 use dhlrs_trigger::touches_below;
@@ -16,6 +16,8 @@ use crate::error::{StoreError, StoreErrorKind};
 pub struct Check {
     // Invariant: the pattern has at least one step, no `**` and no query, so all records have one depth.
     pattern: Pattern,
+    /// The numbers of the pattern, each with the depth of its bag. In a list, a number is a position.
+    numbers: Vec<(usize, String)>,
     text: String,
     pub(crate) formula: Arc<RecordCheck>,
 }
@@ -39,7 +41,9 @@ impl Check {
         let text = formula.trim();
         let formula =
             RecordCheck::parse(text).map_err(|mistake| wrong(format!("formula:{mistake}")))?;
+        let steps = parsed.step_texts().map(str::to_owned).enumerate();
         Ok(Self {
+            numbers: steps.filter(|(_, step)| marks::is_number(step)).collect(),
             pattern: parsed,
             text: text.to_owned(),
             formula: Arc::new(formula),
@@ -68,17 +72,32 @@ impl Check {
         let mut walked = BTreeSet::new();
         for change in changes {
             for path in stored_paths(change) {
+                // A change of one item can bring another to a position.
+                for (at, number) in self.numbers.iter().filter(|(at, _)| at + 1 == path.depth()) {
+                    let list = path.head(*at);
+                    let items = trees.map(|tree| item_at(tree, &list, number));
+                    if items[0].map(|item| item.id()) != items[1].map(|item| item.id()) {
+                        for (tree, item) in trees.into_iter().zip(items) {
+                            if let Some(item) = item {
+                                self.collect(tree, item, &mut records);
+                            }
+                        }
+                    }
+                }
                 if path.depth() >= depth {
                     let record = path.head(depth);
-                    if !records.contains_key(record.as_str()) && self.pattern.matches_path(&record)
+                    if !records.contains_key(record.as_str())
+                        && trees.iter().any(|tree| self.selects(tree, &record))
                     {
                         records.insert(record.to_string(), record.into_owned());
                     }
                 } else if (replaces_below(change) || concerns_list(change))
                     && walked.insert(path.as_str())
                 {
-                    for bag in trees.iter().filter_map(|tree| tree.stored_node(path)) {
-                        self.collect(bag, &mut records);
+                    for tree in trees {
+                        if let Some(bag) = tree.stored_node(path) {
+                            self.collect(tree, bag, &mut records);
+                        }
                     }
                 }
             }
@@ -89,13 +108,30 @@ impl Check {
     /// Returns the paths of all records, like [`touched`](Self::touched).
     pub(crate) fn all(&self, tree: &Tree) -> BTreeMap<String, Path<'static>> {
         let mut records = BTreeMap::new();
-        self.collect(tree.root(), &mut records);
+        self.collect(tree, tree.root(), &mut records);
         records
     }
 
     /// Whether the path is that of a bag with records, or of an ancestor.
-    pub(crate) fn is_above_records(&self, path: &Path<'_>) -> bool {
-        path.depth() < self.pattern.steps().count() && self.pattern.intersects_subtree(path)
+    pub(crate) fn is_above_records(&self, tree: &Tree, path: &Path<'_>) -> bool {
+        path.depth() < self.pattern.steps().count()
+            && self.pattern.intersects_subtree(&self.numbered(tree, path))
+    }
+
+    fn selects(&self, tree: &Tree, path: &Path<'_>) -> bool {
+        self.pattern.matches_path(&self.numbered(tree, path))
+    }
+
+    /// Returns the path with the number of the pattern in place of the label of each item that is at that position.
+    fn numbered<'p>(&self, tree: &Tree, path: &'p Path<'_>) -> Path<'p> {
+        let mut numbered = path.borrowed();
+        for (at, number) in self.numbers.iter().filter(|(at, _)| *at < path.depth()) {
+            let item = item_at(tree, &path.head(*at), number);
+            if item.is_some_and(|item| path.starts_with(&item.path())) {
+                numbered = marks::with_label(&numbered, *at, number).unwrap_or(numbered);
+            }
+        }
+        numbered
     }
 
     /// Returns the records at one path of [`touched`](Self::touched). A list of scalars is stored as one value, but the
@@ -107,12 +143,12 @@ impl Check {
         scratch: &'a mut Option<Bag>,
     ) -> Vec<BagNode<'a>> {
         let node = tree.stored_node(path);
-        if !self.is_above_records(path) {
-            return Vec::from_iter(node);
+        if !self.is_above_records(tree, path) {
+            return Vec::from_iter(node.filter(|_| self.selects(tree, path)));
         }
         let bag = scratch.insert(Bag::new());
         for (index, item) in node
-            .and_then(|node| self.items_of(node))
+            .and_then(|node| self.items_of(tree, node))
             .unwrap_or_default()
             .iter()
             .enumerate()
@@ -127,25 +163,30 @@ impl Check {
             .into_iter()
             .flat_map(|list| list.children());
         items
-            .filter(|item| self.pattern.matches_path(&item.path()))
+            .filter(|item| self.selects(tree, &item.path()))
             .collect()
     }
 
-    fn items_of<'a>(&self, node: BagNode<'a>) -> Option<&'a [Value]> {
+    fn items_of<'a>(&self, tree: &Tree, node: BagNode<'a>) -> Option<&'a [Value]> {
         let items = node.stored_value()?.as_list()?;
         let path = node.path();
-        (path.depth() + 1 == self.pattern.steps().count() && self.pattern.intersects_subtree(&path))
+        (path.depth() + 1 == self.pattern.steps().count() && self.is_above_records(tree, &path))
             .then_some(items)
     }
 
     /// Adds the records at and below a bag node. The depth of the pattern bounds the recursion.
-    fn collect(&self, node: BagNode<'_>, records: &mut BTreeMap<String, Path<'static>>) {
+    fn collect(
+        &self,
+        tree: &Tree,
+        node: BagNode<'_>,
+        records: &mut BTreeMap<String, Path<'static>>,
+    ) {
         let path = node.path();
-        if self.pattern.matches_path(&path) || self.items_of(node).is_some() {
+        if self.selects(tree, &path) || self.items_of(tree, node).is_some() {
             records.insert(path.to_string(), path);
-        } else if self.pattern.intersects_subtree(&path) {
+        } else if self.is_above_records(tree, &path) {
             node.children()
-                .for_each(|child| self.collect(child, records));
+                .for_each(|child| self.collect(tree, child, records));
         }
     }
 }
@@ -154,6 +195,10 @@ impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.pattern, self.text)
     }
+}
+
+fn item_at<'a>(tree: &'a Tree, list: &Path<'_>, number: &str) -> Option<BagNode<'a>> {
+    marks::by_number(tree.stored_node(list)?, number)
 }
 
 /// Returns the paths of a change, unless it concerns only resolved or derived values.

@@ -2,6 +2,7 @@
 
 mod law;
 
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::formats::ReadLimits;
 use dhlrs_bag::{Bag, Branch, Edit, GuardedEdit, SubscriberId, Value};
 use dhlrs_store::Check;
@@ -264,6 +265,31 @@ fn the_items_of_a_list_value_are_records_and_attributes_can_be_forbidden() {
         vec![set("carts.a.tags?junk", 1)],
         "carts.a fails",
     );
+}
+
+#[test]
+fn a_number_in_the_pattern_checks_whichever_item_is_at_that_position() {
+    let mut bench = checked(&[("points.*.0", "$value <= 90"), ("hosts.0", "primary")]);
+    let put = |at: &str, json: &str| -> Vec<GuardedEdit> {
+        vec![Edit::document(path(at), Action::set(Document::parse(json).unwrap())).into()]
+    };
+    bench.write(put("points.p", "[45,170]")).unwrap();
+    refuses(&mut bench, vec![set("points.p.0", 91)], "`points.*.0:");
+    bench.write(vec![set("points.p.1", 171)]).unwrap();
+    refuses(&mut bench, vec![set("points.p.0", 91)], "`points.*.0:");
+    refuses(&mut bench, vec![remove("points.p.0")], "`points.*.0:");
+
+    let [first, second] = [true, false].map(|flag| format!(r#"{{"primary":{flag}}}"#));
+    let swapped = format!("[{second},{first}]");
+    refuses(&mut bench, put("hosts", &swapped), "`hosts.0:");
+    bench
+        .write(put("hosts", &format!("[{first},{second}]")))
+        .unwrap();
+    refuses(&mut bench, put("hosts", &swapped), "`hosts.0:");
+    refuses(&mut bench, vec![set("hosts.0.primary", false)], "`hosts.0:");
+    refuses(&mut bench, vec![remove("hosts.0")], "`hosts.0:");
+    bench.write(vec![set("hosts.1.primary", true)]).unwrap();
+    bench.write(vec![remove("hosts.0")]).unwrap();
 }
 
 #[test]

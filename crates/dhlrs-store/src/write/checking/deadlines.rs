@@ -36,7 +36,7 @@ pub(super) fn test(
         };
         for check in &state.checks.list {
             // The bag may get further records before it expires.
-            if check.formula.tests_removals() && check.is_above_records(&path) {
+            if check.formula.tests_removals() && check.is_above_records(tree, &path) {
                 return Err(refused(Refusal::failed_check(
                     "a removal below it possibly",
                     check,
