@@ -56,6 +56,8 @@ async fn paths_patterns_and_fields_select_the_item_that_a_read_shows_there() {
         }
         let rows = get(&world, &format!("{store}/o.*?fields=todo.1")).await;
         assert_eq!(column(&rows, "value"), json!([{"todo": [{"t": "fold"}]}]));
+        let rows = get(&world, &format!("{store}/o.*?fields=tags.1")).await;
+        assert_eq!(column(&rows, "value"), json!([{"tags": ["b"]}]));
     }
 }
 

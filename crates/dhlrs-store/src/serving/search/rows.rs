@@ -1,7 +1,9 @@
 //! Converts the matching records to pages of rows, or to JSON.
 
+use std::collections::BTreeMap;
+
 use dhlrs_bag::formats::{append_document, append_text};
-use dhlrs_bag::{BagNode, marks};
+use dhlrs_bag::{BagNode, List, Value, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 
@@ -86,22 +88,25 @@ impl Rows {
             && self.bytes <= RESULT_BYTES_MAX
             && let Some(visited) = walk.next()
         {
-            if !self.fields.is_empty()
-                && !self.chooses(
-                    &placed,
-                    &visited.node.path().tail(usize::from(visited.depth) + 1),
-                    visited.node.is_bag(),
-                )
-            {
-                walk.skip_inside();
-                continue;
+            let mut items = None;
+            if !self.fields.is_empty() {
+                let path = visited.node.path();
+                let path = path.tail(usize::from(visited.depth) + 1);
+                if !self.chooses(&placed, &path, visited.node.is_bag()) {
+                    items = self.chosen_items(&placed, &path, visited.node);
+                    if items.is_none() {
+                        walk.skip_inside();
+                        continue;
+                    }
+                }
             }
-            let row = row(
+            let mut row = row(
                 &visited.node,
                 visited.depth + 1,
                 visited.node.label().to_string(),
                 View::Cached,
             );
+            row.value = items.or(row.value);
             self.bytes += row.encoded_bytes();
             rows.push(row);
         }
@@ -133,6 +138,28 @@ impl Rows {
             is_chosen |= path.starts_with(field) || is_bag && field.starts_with(path);
         }
         is_chosen
+    }
+
+    /// Returns the items that the fields select in a list of scalars, as a list. `None`: they select none.
+    fn chosen_items(
+        &mut self,
+        placed: &[Option<Path<'static>>],
+        path: &Path<'_>,
+        node: BagNode<'_>,
+    ) -> Option<Value> {
+        let list = node.value().filter(|value| value.as_list().is_some())?;
+        let mut items = BTreeMap::new();
+        for ((field, is_seen), placed) in self.fields.iter_mut().zip(placed) {
+            let field = placed.as_ref().unwrap_or(field);
+            if field.parent().as_ref() == Some(path)
+                && let Some((index, item)) = marks::scalar_item(list, &field.last()?)
+            {
+                *is_seen = true;
+                items.insert(index, item.clone());
+            }
+        }
+        let items = List::new(items.into_values().collect()).ok()?;
+        (!items.items().is_empty()).then_some(Value::List(items))
     }
 
     fn add_to_page(&mut self, row: ReadRow) {
