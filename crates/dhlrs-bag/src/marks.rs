@@ -64,20 +64,30 @@ impl Shape {
 /// The only key of an object that describes an attachment.
 pub const FILE: &str = "$file";
 
-/// Returns the description of the attachment that a bag node represents. `None`: the node has no attachment, or also
-/// has content.
+/// The attribute with the hash of an attachment.
+pub const BLOB: &str = "blob";
+/// The attributes that describe an attachment.
+pub const FILE_ATTRIBUTES: [&str; 4] = [BLOB, "size", "mime", "file"];
+
+/// Returns the hash of the attachment that a bag node represents. `None`: the node has no attachment, or also has content.
+pub fn file_hash(node: BagNode<'_>) -> Option<&Value> {
+    node.value().filter(|value| value.is_null())?;
+    node.attribute(BLOB)
+}
+
+/// Returns the description of the attachment that a bag node represents, in the cases of [`file_hash`].
 pub fn file_fields(
     value: Option<&Value>,
     attributes: &Attributes,
 ) -> Option<[(&'static str, Value); 4]> {
     attributes
-        .get("blob")
+        .get(BLOB)
         .filter(|_| value == Some(&Value::Null))?;
     let fields = [
         ("name", "file"),
         ("type", "mime"),
         ("size", "size"),
-        ("hash", "blob"),
+        ("hash", BLOB),
     ];
     Some(fields.map(|(field, name)| (field, attributes.get(name).cloned().unwrap_or_default())))
 }

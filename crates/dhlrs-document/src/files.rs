@@ -9,15 +9,12 @@ use dhlrs_path::Path;
 
 use crate::base::by_key;
 use crate::digest::digest;
-use crate::error::PlanError;
+use crate::error::{PlanError, invalid};
 use crate::item_matcher::id;
 use crate::planted::{Planted, PlantedContent};
 
-/// The attributes that describe an attachment.
-const FILE_ATTRIBUTES: [&str; 4] = ["blob", "size", "mime", "file"];
-
 pub(crate) fn is_file(node: BagNode<'_>) -> bool {
-    marks::file_fields(node.value(), node.attributes()).is_some()
+    marks::file_hash(node).is_some()
 }
 
 pub(crate) fn has_file(row: BagNode<'_>) -> bool {
@@ -41,10 +38,35 @@ pub(crate) fn other_attributes(node: BagNode<'_>) -> Attributes {
     let others = node
         .attributes()
         .iter()
-        .filter(|(name, _)| !FILE_ATTRIBUTES.contains(&name.as_str()));
+        .filter(|(name, _)| !marks::FILE_ATTRIBUTES.contains(&name.as_str()));
     others
         .map(|(name, value)| (name.clone(), value.clone()))
         .collect()
+}
+
+/// Refuses a step that would hide a file behind other content.
+pub(crate) fn refuse_file(node: BagNode<'_>) -> Result<(), PlanError> {
+    if !is_file(node) {
+        return Ok(());
+    }
+    let path = node.path();
+    Err(invalid(format!(
+        "`{path}` is a file, which this write would hide: write a field beside it or an attribute such as \
+         `{path}?caption`, or remove the file first"
+    )))
+}
+
+/// Returns the edit that makes room for a file: an empty text is a form's placeholder. Other content would hide the file.
+pub(crate) fn vacate(node: BagNode<'_>) -> Result<Option<Edit>, PlanError> {
+    let path = node.path();
+    match node.stored_value() {
+        Some(Value::Null) => Ok(None),
+        Some(value) if value.as_text() == Some("") => Ok(Some(Edit::set(path, Value::Null))),
+        _ => Err(invalid(format!(
+            "`{path}` has content, which would hide the file: attach the file to a field of its own, or remove the \
+             content first"
+        ))),
+    }
 }
 
 /// Returns the file that the attributes of a bag node refer to.
@@ -169,7 +191,7 @@ pub(crate) fn rewrite_replaced(
         PlantedContent::Value(Value::Null)
             if planted.origin.is_some() && blob_of(&planted.attributes).is_some() =>
         {
-            let removed = FILE_ATTRIBUTES
+            let removed = marks::FILE_ATTRIBUTES
                 .iter()
                 .filter_map(|name| Some((Name::new(name).ok()?, Value::Null)));
             for attributes in [removed.collect(), planted.attributes.clone()] {

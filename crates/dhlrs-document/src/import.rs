@@ -171,7 +171,7 @@ impl Importer<'_> {
         row.attributes.remove(marks::SHAPE);
         if let Some(old) = old {
             row.attributes.remove(marks::KEY);
-            if replaces {
+            if self.rules.mode != ImportMode::IfMissing {
                 self.release(old, new);
             }
         }
@@ -209,7 +209,7 @@ impl Importer<'_> {
     /// Takes a file, and in a replacement also a resolver, from a stored bag node that gets other content.
     fn release(&mut self, old: BagNode<'_>, new: FileNode<'_>) {
         if files::is_file(old) && !new.is_file() && new.row.value != Some(Value::Null) {
-            self.unmark(old, &["blob", "file", "mime", "size"]);
+            self.unmark(old, &marks::FILE_ATTRIBUTES);
         }
         if self.rules.mode == ImportMode::Replace && old.resolver().is_some() {
             self.plan.edits.push(Edit::SetResolver {

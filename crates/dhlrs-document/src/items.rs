@@ -8,6 +8,7 @@ use dhlrs_path::Path;
 
 use crate::content::{Writer, by_labels};
 use crate::error::{PlanError, PlanErrorKind, invalid};
+use crate::files;
 use crate::planter::Style;
 
 /// Adds a child to a bag, and returns the child's path.
@@ -107,6 +108,7 @@ fn open_bag(
         )));
     }
     let old = writer.tree.stored_node(path);
+    old.map_or(Ok(()), files::refuse_file)?;
     let path = by_labels(path, old);
     let edit = match old {
         Some(old) if old.stored_value() != Some(&Value::Null) => match old.stored_value() {

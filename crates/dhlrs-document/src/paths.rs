@@ -5,6 +5,7 @@ use dhlrs_bag::{Bag, BagNode, Branch, Value};
 use dhlrs_path::{Path, Step};
 
 use crate::error::{PlanError, PlanErrorKind, invalid};
+use crate::files;
 use crate::planter::Style;
 
 /// The bag nodes on its path that a step may create.
@@ -49,6 +50,9 @@ pub(crate) fn follow(
         if let Some(child) = child {
             bag = child;
             continue;
+        }
+        if reach != Reach::Existing {
+            files::refuse_file(bag)?;
         }
         let is_whole =
             reach == Reach::Whole && depth + 1 == given.depth() && given.query().is_none();
@@ -133,7 +137,7 @@ fn names_scalar(values: &[Value], step: &Step<'_>, may_append: bool) -> bool {
     }
 }
 
-/// Refuses a merge that would give a list a child other than an item with an opaque label.
+/// Refuses a merge that would hide a file, or give a list a child other than an item with an opaque label.
 pub(crate) fn check_merge(top: BagNode<'_>, branch: &Branch) -> Result<(), PlanError> {
     let mut bags = vec![Some(top)];
     for row in branch.rows() {
@@ -143,6 +147,10 @@ pub(crate) fn check_merge(top: BagNode<'_>, branch: &Branch) -> Result<(), PlanE
         if let Some(list) = bag.filter(|bag| child.is_none() && marks::is_marked_list(*bag)) {
             check_label(list, &row.label)?;
         }
+        let overwritten = child.filter(|_| row.value != Some(Value::Null));
+        bag.into_iter()
+            .chain(overwritten)
+            .try_for_each(files::refuse_file)?;
         bags.push(child);
     }
     Ok(())

@@ -14,6 +14,7 @@ use dhlrs_path::{Path, Step};
 use crate::Context;
 use crate::content::{Writer, by_labels};
 use crate::error::{PlanError, PlanErrorKind, invalid};
+use crate::files;
 use crate::import::{self, ImportPlan};
 use crate::items::{self, list_mark, marking, opening};
 use crate::labels::UniqueLabels;
@@ -252,6 +253,7 @@ impl<'a> Planner<'a, '_> {
         if self.style.context.is_untyped {
             self.keep_type(&mut planned);
         }
+        self.replace_file(&mut planned);
         if let Edit::Move { to, .. } = &step.edit {
             let placed = self.destination(given, to, planned.edit.path())?;
             if let Some(placed) = placed
@@ -305,6 +307,9 @@ impl<'a> Planner<'a, '_> {
                     }
                 });
             }
+            Edit::SetAttributes { attributes, .. } if files::blob_of(attributes).is_some() => {
+                before = node().map(files::vacate).transpose()?.flatten();
+            }
             Edit::Merge { branch, .. } => node().map_or(Ok(()), |bag| check_merge(bag, branch))?,
             Edit::Rename { label, .. } => {
                 let list = node()
@@ -333,6 +338,24 @@ impl<'a> Planner<'a, '_> {
         self.push_all(after);
         self.mark_objects(place.objects);
         Ok(())
+    }
+
+    /// Makes a plain `set` of other content than null take the place of a file, instead of hiding it.
+    fn replace_file(&self, step: &mut Cow<'_, GuardedEdit>) {
+        if let Edit::Set {
+            path,
+            content: Some(content),
+            attributes: None,
+            ..
+        } = &step.edit
+            && !matches!(content, Content::Value(Value::Null))
+            && path.query().is_none()
+            && let Some(file) = self.fork.tree().stored_node(path)
+            && files::is_file(file)
+            && let Edit::Set { attributes, .. } = &mut step.to_mut().edit
+        {
+            *attributes = Some(files::other_attributes(file));
+        }
     }
 
     /// Gives the value of a plain `set` the type of the stored value or attribute.
@@ -419,6 +442,8 @@ impl<'a> Planner<'a, '_> {
                 self.plan.item = Some(items::shift(&mut writer, path, list.as_ref(), position)?);
             }
             Action::Add(amount) => {
+                let node = tree.stored_node(path).filter(|_| path.query().is_none());
+                node.map_or(Ok(()), files::refuse_file)?;
                 let bags = place.objects.iter().map(|bag| Edit::Merge {
                     path: bag.clone(),
                     branch: Branch::new(),

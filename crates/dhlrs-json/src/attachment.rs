@@ -43,7 +43,7 @@ impl Attachment {
         }
     }
 
-    /// Returns the edits that attach the file to a bag node, which keeps its content.
+    /// Returns the edits that attach the file to a bag node. The planner refuses them if the bag node has content.
     ///
     /// They remove all four attributes first. Unchanged ones would otherwise be skipped, and the winner of two concurrent
     /// attachments could end up with the other's size.

@@ -6,7 +6,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
-use dhlrs_reducer::{ConflictKind, FILE_ATTRIBUTES, NodeConflict, RemovedRecord};
+use dhlrs_reducer::{ConflictKind, NodeConflict, RemovedRecord};
 use dhlrs_wire::{ReadRow, views};
 
 use crate::document::content_json;
@@ -89,7 +89,7 @@ impl FoundConflict {
             )
             .concat();
             let record = (!parts.is_empty()).then(|| dhlrs_codec::decode(&encoded, encoded.len()));
-            let is_file = text(first, views::ATTRIBUTE) == Some(FILE_ATTRIBUTES[0]);
+            let is_file = text(first, views::ATTRIBUTE) == Some(marks::BLOB);
             Some(Self {
                 path: text(first, views::PATH)?.parse().ok()?,
                 attribute: text(first, views::ATTRIBUTE)
@@ -138,7 +138,7 @@ impl FoundConflict {
 fn file(row: &ReadRow) -> Attributes {
     let attributes = row.attributes.clone().into_iter();
     attributes
-        .filter(|(name, _)| FILE_ATTRIBUTES.contains(&name.as_str()))
+        .filter(|(name, _)| marks::FILE_ATTRIBUTES.contains(&name.as_str()))
         .collect()
 }
 

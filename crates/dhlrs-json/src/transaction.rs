@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::document::{Action, Document};
-use crate::dots_note;
+use crate::{Attachment, dots_note};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object with `op` and `path`")]
@@ -97,6 +97,15 @@ impl Steps {
         };
         self.push(edit, precondition, unchanged_since);
         Ok(())
+    }
+
+    /// Replaces the last step by the edits that attach a file at its path, under its condition.
+    pub fn attach_instead(&mut self, file: &Attachment) {
+        if let Some(GuardedEdit { edit, precondition }) = self.edits.pop() {
+            let check = precondition.map(|own| check_edit(edit.path(), own));
+            let edits = file.edits(edit.path()).map(GuardedEdit::from);
+            self.edits.extend(check.into_iter().chain(edits));
+        }
     }
 
     /// Returns the note on the first path that may have split an address at its dots.

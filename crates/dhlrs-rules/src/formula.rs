@@ -12,7 +12,7 @@ use std::cell::{Cell, OnceCell};
 
 pub use check::{CheckedRecord, RecordCheck};
 pub use claims::ClaimCondition;
-use dhlrs_bag::{Attributes, BagNode, Timestamp, Value};
+use dhlrs_bag::{Attributes, BagNode, Timestamp, Value, marks};
 use field_path::{FieldPath, as_list};
 pub use lookup::{FieldTest, RecordField, value_order};
 use mismatch::Mismatch;
@@ -229,7 +229,7 @@ impl Named {
         match &self.path.attribute {
             Some(name) => node.attribute(name),
             None => Some(
-                node.value()
+                (marks::file_hash(node).or_else(|| node.value()))
                     .unwrap_or_else(|| self.computed.get_or_init(|| self.as_list(node))),
             ),
         }

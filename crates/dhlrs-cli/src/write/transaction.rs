@@ -4,9 +4,10 @@ use std::io::{self, Read};
 
 use dhlrs::{Error, StoreHandle};
 use dhlrs_bag::formats::Utf8Reader;
+use dhlrs_json::Attachment;
 use dhlrs_json::document::Steps;
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use tokio::task::spawn_blocking;
 
 use crate::client::Client;
@@ -30,26 +31,28 @@ pub(crate) async fn transaction(
     let text = text.map_err(|cause| broke_off("reading standard input", &cause))??;
     let store = client.store(&args.target.store);
     let mut steps = Steps::default();
-    // The input line number of each step.
+    // The input line number of each edit.
     let mut lines: Vec<u64> = Vec::new();
     for (number, line) in (1..)
         .zip(text.lines())
         .filter(|(_, line)| !line.trim().is_empty())
     {
-        if lines.len() == EDITS_MAX {
+        if lines.len() >= EDITS_MAX {
             return Err(too_large(format!("more than {EDITS_MAX} steps")));
         }
         let uploaded = upload(client, &store, line, number).await?;
-        steps
-            .push_json(&args.target.path, uploaded.as_deref().unwrap_or(line))
-            .map_err(|cause| {
-                // Each line is parsed separately, so the parser always reports line 1.
-                let why = cause
-                    .to_string()
-                    .replace(" at line 1 column ", " at column ");
-                Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
-            })?;
-        lines.push(number);
+        let json = uploaded.as_ref().map_or(line, |(removal, _)| removal);
+        steps.push_json(&args.target.path, json).map_err(|cause| {
+            // Each line is parsed separately, so the parser always reports line 1.
+            let why = cause
+                .to_string()
+                .replace(" at line 1 column ", " at column ");
+            Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
+        })?;
+        if let Some((_, attachment)) = uploaded {
+            steps.attach_instead(&attachment);
+        }
+        lines.resize(steps.edits.len(), number);
     }
     if lines.is_empty() {
         return Err(Failure::new(
@@ -83,13 +86,13 @@ pub(crate) async fn transaction(
     outcome::print(&address, &done, json, out)
 }
 
-/// Uploads the file of an `attach` step, and returns the `set` step that attaches it. `None`: the line is another step.
+/// Uploads the file of an `attach` step, and returns it with a removal that has the step's path and condition. `None`: the line is another step.
 async fn upload(
     client: &Client,
     store: &StoreHandle,
     line: &str,
     number: u64,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<(String, Attachment)>, Failure> {
     let Some(mut step) = serde_json::from_str::<Map<_, _>>(line)
         .ok()
         .filter(|step| step.get("op") == Some(&"attach".into()))
@@ -107,9 +110,8 @@ async fn upload(
             .hint(r#"write {"op":"attach","path":"w1.photo","file":"w1.jpg"}"#));
     };
     let attachment = attach::upload(client, store, file.as_ref(), &mime).await?;
-    step.insert("op".to_owned(), "set".into());
-    step.insert("value".to_owned(), json!(attachment));
-    Ok(Some(Value::Object(step).to_string()))
+    step.insert("op".to_owned(), "remove".into());
+    Ok(Some((Value::Object(step).to_string(), attachment)))
 }
 
 fn input() -> Result<String, Failure> {

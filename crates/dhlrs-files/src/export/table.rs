@@ -142,7 +142,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         let is_file = self.style.names_files && exported_file_name(&row.attributes).is_some();
         let is_shown = |name: &str| {
             name != marks::KEY && marks::ALL.contains(&name)
-                || is_file && ["blob", "file", "mime", "size"].contains(&name)
+                || is_file && marks::FILE_ATTRIBUTES.contains(&name)
         };
         self.changes.attributes += row
             .attributes

@@ -159,6 +159,42 @@ fn plain_trees() -> [TestReplica; 2] {
     [one, two]
 }
 
+#[test]
+fn a_later_conversion_of_a_list_of_scalars_keeps_the_edit_of_an_item() {
+    for editor in [0, 1] {
+        let mut both = replicas(&json!(["a", "b", "c"]));
+        both[editor].set("doc.0", "edited").unwrap();
+        for tick in 0..20 {
+            both[1 - editor].set("clock", tick).unwrap();
+        }
+        both[1 - editor].remove("doc.2").unwrap();
+        let [mut one, mut two] = both;
+        one.merge(&two);
+        two.merge(&one);
+        for replica in [&one, &two] {
+            assert_eq!(read(replica), json!(["edited", "b"]));
+            assert_eq!(replica.conflicts(), []);
+        }
+    }
+}
+
+#[test]
+fn a_return_to_the_first_value_of_an_item_conflicts_with_an_edit() {
+    let [mut one, mut two] = replicas(&json!(["a", "b"]));
+    one.set("doc.0", "x").unwrap();
+    two.merge(&one);
+    one.set("doc.0", "y").unwrap();
+    two.set("doc.0", "a").unwrap();
+    one.merge(&two);
+    two.merge(&one);
+    for replica in [&one, &two] {
+        assert_eq!(read(replica), json!(["y", "b"]));
+        let [conflict] = replica.conflicts().try_into().unwrap();
+        let values = conflict.values.into_iter().map(|own| own.value);
+        assert_eq!(Vec::from_iter(values), ["a".into(), "y".into()]);
+    }
+}
+
 fn replicas(json: &Json) -> [TestReplica; 2] {
     let [mut one, mut two] = [1, 2].map(TestReplica::new);
     one.set_from("doc", json).unwrap();

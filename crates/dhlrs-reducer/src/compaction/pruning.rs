@@ -127,15 +127,14 @@ impl Tree {
                 }
                 let all: Vec<_> = writes.iter().map(|(rank, _)| *rank).collect();
                 writes.retain(|(rank, _)| {
+                    let mut winners = all.iter().skip_while(|own| *own != rank).skip(1);
                     let is_overwritten = last.contains(&rank.dot())
-                        && all.iter().any(|other| {
+                        && winners.any(|other| {
                             let outlives = |remove: &EventDot| {
                                 self.would_kill(causality, remove, &other.dot())
                                     && !self.would_kill(causality, remove, &rank.dot())
                             };
-                            other > rank
-                                && last.contains(&other.dot())
-                                && !kept.iter().any(outlives)
+                            last.contains(&other.dot()) && !kept.iter().any(outlives)
                         });
                     !is_overwritten
                 });

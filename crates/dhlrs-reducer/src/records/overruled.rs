@@ -1,12 +1,11 @@
 //! A removed record with its overruled edits.
 
-use dhlrs_bag::{Attributes, Bag, Content, Edit, TypedError, Value};
+use dhlrs_bag::{Attributes, Bag, Content, Edit, TypedError, Value, marks};
 use dhlrs_feed::HomePath;
 use dhlrs_path::Path;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Serialize};
 
-use crate::FILE_ATTRIBUTES;
 use crate::log::rank::Rank;
 use crate::records::markers::Editors;
 
@@ -66,7 +65,7 @@ impl RemovedRecord {
                 .iter()
                 .map(|file| (path.clone(), file.clone())),
         );
-        files.retain(|(_, attributes)| attributes.get(FILE_ATTRIBUTES[0]).is_some());
+        files.retain(|(_, attributes)| attributes.get(marks::BLOB).is_some());
         files
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_bag::{Attributes, Name, NodeId};
+use dhlrs_bag::{Attributes, Name, NodeId, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{HomePath, TreeOp};
 use dhlrs_identity::PublicKey;
@@ -17,7 +17,7 @@ use crate::tree::node::Node;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::view::displaced_labels::label_in_bag;
-use crate::{ConflictKind, FILE_ATTRIBUTES, NodeConflict, Reducer};
+use crate::{ConflictKind, NodeConflict, Reducer};
 
 #[doc(hidden)]
 impl Reducer {
@@ -119,13 +119,13 @@ impl Reducer {
 }
 
 fn removed_file(entry: &Overruled, file: Attributes) -> NodeConflict {
-    let hash = file.get(FILE_ATTRIBUTES[0]).cloned().unwrap_or_default();
+    let hash = file.get(marks::BLOB).cloned().unwrap_or_default();
     let latest = entry.values.last().map(|(rank, _)| sibling(rank, &hash));
     let file = file
         .into_iter()
-        .filter(|(name, _)| FILE_ATTRIBUTES.contains(&name.as_str()));
+        .filter(|(name, _)| marks::FILE_ATTRIBUTES.contains(&name.as_str()));
     NodeConflict {
-        attribute: Name::new(FILE_ATTRIBUTES[0]).ok(),
+        attribute: Name::new(marks::BLOB).ok(),
         files: vec![file.collect()],
         ..NodeConflict::new(ConflictKind::Removed, Vec::from_iter(latest))
     }

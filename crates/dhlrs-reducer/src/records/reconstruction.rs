@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::{Attributes, Branch, Content, Label, Row, Value};
+use dhlrs_bag::{Attributes, Branch, Content, Label, Row, Value, marks};
 use dhlrs_feed::Cell;
 use dhlrs_policy::{Policies, Shares};
 
-use crate::FILE_ATTRIBUTES;
 use crate::log::rank::Rank;
 use crate::records::markers::Editors;
 use crate::records::overruled::{Overruled, RemovedRecord};
@@ -160,12 +159,12 @@ impl<'a> Rebuilder<'a> {
             };
             for (rank, value) in writes
                 .iter()
-                .filter(|_| FILE_ATTRIBUTES.contains(&name.as_str()))
+                .filter(|_| marks::FILE_ATTRIBUTES.contains(&name.as_str()))
             {
                 let (has_lost, file) = files.entry(rank.dot().feed).or_default();
                 file.insert(name.clone(), value.clone());
                 // The hash has the first of these names.
-                if name.as_str() == FILE_ATTRIBUTES[0] {
+                if name.as_str() == marks::BLOB {
                     *has_lost = self.losers.contains_key(rank);
                 } else if *has_lost {
                     self.losers.remove(rank);

@@ -8,6 +8,7 @@ use dhlrs_feed::{Cell, EventDot, OnConcurrentWrite};
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::records::markers::{Editors, Marker};
+use crate::tree::cells::is_original;
 use crate::tree::node::Node;
 use crate::tree::{Covering, Tree, last_stamp};
 
@@ -68,16 +69,10 @@ impl<'a> Removal<'a> {
     /// Returns the events by which replicas have made the record from an item of a list of scalars. Each replica does that
     /// before its first change to the list, so they are no edits.
     fn conversions(&self) -> Vec<&'a Rank> {
-        let label = self.record.label();
-        let is_original = |value| {
-            label
-                .as_ref()
-                .is_some_and(|label| marks::is_label_of(label, value))
-        };
         let writes = self.record.cells.get(&Cell::Scalar).iter();
         let mut events = Vec::from_iter(
             writes
-                .filter(|(_, value)| is_original(value))
+                .filter(|(_, value)| is_original(&self.record.home, &Cell::Scalar, value))
                 .map(|(rank, _)| rank),
         );
         if !events.is_empty() {

@@ -2,18 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::Value;
-use dhlrs_feed::Cell;
+use dhlrs_bag::{Value, marks};
+use dhlrs_feed::{Cell, HomePath, HomeStep};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::log::rank::Rank;
 use crate::small_list::Few;
 
-/// The writes to a value or attribute that have not been overwritten, in the total order of events. There is nearly
-/// always exactly one write.
+/// The writes to a value or attribute that have not been overwritten. There is nearly always exactly one write. The
+/// winner is last: [original](is_original) values come first, and the total order of events decides the rest.
 pub(crate) type Writes = Few<(Rank, Value)>;
 
 static SCALAR: Cell = Cell::Scalar;
+
+/// Whether a list item got its label from this value. Each replica writes that value when it turns a list of scalars into
+/// a bag, so the value must not undo a concurrent edit of the item.
+pub(crate) fn is_original(item: &HomePath, cell: &Cell, value: &Value) -> bool {
+    *cell == Cell::Scalar
+        && matches!(item.home(), Some((_, HomeStep::Labelled { label, .. })) if marks::is_label_of(label, value))
+}
 
 /// Writes, keyed by cell. The scalar's writes are stored inline, so that writing the scalar touches no other memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -221,6 +221,13 @@ impl Node {
         others.map(|rank| (None, rank)).chain(writes)
     }
 
+    /// Whether an event directly follows a Create of the bag node in its feed, as the Write of its first value does.
+    pub(crate) fn is_created_with(&self, event: &Rank) -> bool {
+        let event = event.dot();
+        let mut creates = self.origin.assertions().iter().map(Rank::dot);
+        creates.any(|create| create.feed == event.feed && create.seq + 1 == event.seq)
+    }
+
     /// Whether there was ever a Move of this bag node, with or without effect.
     pub(crate) fn was_moved(&self) -> bool {
         self.rare().edge.is_some() || !self.rare().orders.is_empty()

@@ -7,15 +7,12 @@ use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
+use crate::tree::cells::is_original;
 use crate::tree::node::Node;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::tree::{Covering, last_stamp};
 use crate::{Logged, Reducer, RemovedRecord};
-
-/// The attributes that describe an attachment. The first, `blob`, contains the content hash.
-#[doc(hidden)]
-pub const FILE_ATTRIBUTES: [&str; 4] = ["blob", "size", "mime", "file"];
 
 /// The kind of a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +99,7 @@ impl Reducer {
         let mut conflicts = Vec::new();
         let mut note = |kind, attribute: Option<Name>, values: Vec<Sibling>| {
             if !values.is_empty() {
-                let is_file = attribute.as_deref() == Some(FILE_ATTRIBUTES[0]);
+                let is_file = attribute.as_deref() == Some(marks::BLOB);
                 let hashes = values.iter().filter(|_| is_file);
                 conflicts.push(NodeConflict {
                     files: hashes.map(|hash| self.file_of(node, hash)).collect(),
@@ -175,7 +172,7 @@ impl Reducer {
             .filter_map(|(path, conflict)| Some(conflict.record?.files(&path)))
             .flatten();
         files
-            .filter_map(|(path, file)| Some((path, file.get(FILE_ATTRIBUTES[0])?.clone())))
+            .filter_map(|(path, file)| Some((path, file.get(marks::BLOB)?.clone())))
             .collect()
     }
 
@@ -183,7 +180,7 @@ impl Reducer {
     #[doc(hidden)]
     #[must_use]
     pub fn concurrent_hashes(&self) -> Vec<(NodeId, Value)> {
-        let Ok(cell) = Name::new(FILE_ATTRIBUTES[0]).map(Cell::Attribute) else {
+        let Ok(cell) = Name::new(marks::BLOB).map(Cell::Attribute) else {
             return Vec::new();
         };
         let nodes = self.head.tree.nodes.pages.with_attributes();
@@ -217,7 +214,7 @@ impl Reducer {
                 other.stamp.to_bits().abs_diff(hash.stamp.to_bits()),
             )
         };
-        let attributes = FILE_ATTRIBUTES.into_iter().filter_map(|name| {
+        let attributes = marks::FILE_ATTRIBUTES.into_iter().filter_map(|name| {
             let name = Name::new(name).ok()?;
             let values = self.live_siblings(node, &Cell::Attribute(name.clone()));
             Some((name, values.into_iter().min_by_key(distance)?.value))
@@ -312,6 +309,16 @@ impl World {
         {
             writes.extend(losers.writes.iter().cloned());
             writes.sort_by_key(|(rank, _)| *rank);
+        }
+        if writes.len() > 1
+            && let Some(item) = self.tree.nodes.get(&id)
+        {
+            let is_edit = |value: &Value| !is_original(&item.home, cell, value);
+            writes.sort_by_key(|(_, value)| is_edit(value));
+            // The conversion of a list of scalars is no rival of an edit, but a return to the original value is.
+            if writes.iter().any(|(_, value)| is_edit(value)) {
+                writes.retain(|(rank, value)| is_edit(value) || !item.is_created_with(rank));
+            }
         }
         writes
     }

@@ -113,7 +113,7 @@ impl FieldSource for StoredFields<'_> {
     fn value(&self, field: usize) -> Result<Value, String> {
         match self.content(field) {
             Content::Scalar(value) => Ok(value),
-            Content::Marker(_) => Ok(Value::Null),
+            Content::Marker(node) => Ok(marks::file_hash(node).cloned().unwrap_or_default()),
             Content::Bag(bag) => {
                 as_stored_list(bag).ok_or_else(|| "is too large for an expression".to_owned())
             }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{BagNode, Name, Value};
 use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_feed::{Cell, Payload, TreeOp};
@@ -9,9 +10,6 @@ use dhlrs_reducer::{FieldRecords, Verdict};
 use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::machine::Store;
-
-/// The attribute with the hash of a bag node's attachment.
-const BLOB: &str = "blob";
 
 impl Store {
     /// Lets a `$file` attach a blob that has just arrived in full.

@@ -475,7 +475,7 @@ pub fn file_to_json(value: &Value, attributes: &Attributes) -> Option<String> {
 
 /// Counts the attributes that neither the structure of a document nor the description of a file represents.
 pub(super) fn lost_attributes(attributes: &Attributes, is_file: bool) -> u64 {
-    let is_described = |name| is_file && ["blob", "size", "mime", "file"].contains(&name);
+    let is_described = |name| is_file && marks::FILE_ATTRIBUTES.contains(&name);
     attributes
         .iter()
         .filter(|(name, _)| !marks::ALL.contains(&name.as_str()) && !is_described(name.as_str()))
