@@ -54,6 +54,7 @@ const REPLICAS: Page = Page {
     folder: "clients/js-replica/test",
     short: &[
         ("app.test.js", "two phones work offline"),
+        ("law.test.js", ""),
         ("released.test.js", ""),
     ],
 };

@@ -66,7 +66,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new(BUILD, Lane::Cargo, "the other tests compile", build::all),
     Step::new("web", Lane::Logic, "the module for browsers builds", web).needs(&[NODE]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
-        |run| tests::of_group(run, Group::Edge)).after(&[BUILD, BROKERS, MESHLOGD]),
+        |run| tests::of_group(run, Group::Edge)).after(&[BUILD, BROKERS, MESHLOGD, "scripts"]),
     Step::new("transports", Lane::Brokers, "tests of the transports",
         |run| tests::of_group(run, Group::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
     Step::new("doctests", Lane::Cargo, "the code in the README, the guides and the main crates runs", main_doctests),
@@ -111,7 +111,7 @@ pub(super) const STEPS: &[Step] = &[
         |run| tests::long_forms(run, false)).after(&[OPTIMISED]).long(),
     Step::new("endurance", Lane::Processes, "the long forms of the other tests",
         |run| tests::long_forms(run, true))
-        .after(&[OPTIMISED, BROKERS, MESHLOGD]).installs(&[SPREADSHEET]).with_kafka().long(),
+        .after(&[OPTIMISED, BROKERS, MESHLOGD, "scripts"]).installs(&[SPREADSHEET]).with_kafka().long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
         topics::in_production)
         .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).with_kafka().long(),

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 use super::model::View;
 use super::rust_document::{RustDocument, tag};
-use super::scripts::{Script, python_has_libraries};
+use super::scripts::{self, Script};
 use crate::Result;
 use crate::client::{Client, Doors, Outcome};
 use crate::store::Site;
@@ -94,8 +94,8 @@ impl Interfaces {
     pub(super) async fn start(site: &Site) -> Result<Self> {
         let doors = site.doors();
         let mut python = None;
-        if python_has_libraries() {
-            python = Script::start(&["python3", "-B"], "client.py", &doors)?;
+        if let Some(interpreter) = scripts::python() {
+            python = Script::start(&[&interpreter, "-B"], "client.py", &doors)?;
         }
         let javascript = Script::start(&["node"], "client.mjs", &doors)?;
         let mut present = Interface::ALL.to_vec();

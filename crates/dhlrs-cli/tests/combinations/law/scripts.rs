@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
-use dhlrs_broker_testkit::skip_without;
+use dhlrs_broker_testkit::{skip, skip_without};
 use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -51,9 +51,16 @@ impl Script {
     }
 }
 
-/// Whether `python3` can run the client. A test installs nothing.
-pub(super) fn python_has_libraries() -> bool {
-    let mut python = std::process::Command::new("python3");
-    let imported = python.args(["-c", "import httpx, httpx_sse"]).output();
-    imported.is_ok_and(|output| output.status.success())
+/// Returns an interpreter that has the libraries of the client. A test installs nothing.
+pub(super) fn python() -> Option<String> {
+    let python = std::env::var("DHLRS_VENVS")
+        .ok()
+        .map(|folder| format!("{folder}/scripts-venv/bin/python"))
+        .filter(|python| Path::new(python).is_file());
+    if python.is_none() {
+        skip(
+            "Python is left out: set DHLRS_VENVS to the target directory after `cargo xtask test --only scripts`",
+        );
+    }
+    python
 }
