@@ -7,7 +7,7 @@ mod deadlines;
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Bag, Branch, Change, Edit, GuardedEdit, Timestamp, Tree};
+use dhlrs_bag::{Bag, BagNode, Branch, Change, Edit, GuardedEdit, Label, Timestamp, Tree, marks};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_rules::CheckedRecord;
@@ -215,10 +215,24 @@ fn test_record(
     now: Timestamp,
 ) -> Result<(), Refusal> {
     let (mut old_items, mut new_items) = (None, None);
-    let (olds, news) = (
-        check.records_at(before, path, &mut old_items),
-        check.records_at(after, path, &mut new_items),
-    );
+    let news = check.records_at(after, path, &mut new_items);
+    // A write to an item turns a list of scalars into a bag, in which the items continue under their labels.
+    let converted = marks::scalar_at(before, path).filter(|_| !check.is_above_records(after, path));
+    let olds = if let (Some((list, value)), [new]) = (converted, &news[..]) {
+        let mut items = check.records_at(before, &list.path(), &mut old_items);
+        items.retain(|item| scalar_label(*item).as_ref() == Some(new.label()));
+        if !items.is_empty() && new.stored_value() == Some(value) && new.attributes().is_empty() {
+            return Ok(());
+        }
+        items
+    } else {
+        let mut items = check.records_at(before, path, &mut old_items);
+        if let Some(bag) = after.stored_node(path).filter(|_| news.is_empty()) {
+            items
+                .retain(|item| scalar_label(*item).is_none_or(|label| bag.child(&label).is_none()));
+        }
+        items
+    };
     for index in 0..olds.len().max(news.len()) {
         let (old, new) = (olds.get(index).copied(), news.get(index).copied());
         // A record that is removed and set again in one write is changed. Forwards replace records in this way.
@@ -254,4 +268,12 @@ fn test_record(
         }
     }
     Ok(())
+}
+
+/// Returns the label that a record gets in a bag, if it stands for an item of a list of scalars.
+fn scalar_label(item: BagNode<'_>) -> Option<Label> {
+    Some(marks::scalar_label(
+        item.label().parse().ok()?,
+        item.stored_value()?,
+    ))
 }

@@ -274,6 +274,7 @@ fn a_number_in_the_pattern_checks_whichever_item_is_at_that_position() {
         vec![Edit::document(path(at), Action::set(Document::parse(json).unwrap())).into()]
     };
     bench.write(put("points.p", "[45,170]")).unwrap();
+    refuses(&mut bench, vec![remove("points.p.0")], "`points.*.0:");
     refuses(&mut bench, vec![set("points.p.0", 91)], "`points.*.0:");
     bench.write(vec![set("points.p.1", 171)]).unwrap();
     refuses(&mut bench, vec![set("points.p.0", 91)], "`points.*.0:");
@@ -290,6 +291,20 @@ fn a_number_in_the_pattern_checks_whichever_item_is_at_that_position() {
     refuses(&mut bench, vec![remove("hosts.0")], "`hosts.0:");
     bench.write(vec![set("hosts.1.primary", true)]).unwrap();
     bench.write(vec![remove("hosts.0")]).unwrap();
+}
+
+#[test]
+fn the_items_of_a_list_of_scalars_keep_their_past_when_it_becomes_a_bag() {
+    let rising = ("levels.*.*", "$old == null or $value > $old");
+    let mut bench = checked(&[rising, ("levels.*.*", "not $removed")]);
+    let list = |at| Edit::document(path(at), Action::set(Document::parse("[5,7]").unwrap()));
+    bench
+        .write(vec![list("levels.a").into(), list("levels.b").into()])
+        .unwrap();
+    refuses(&mut bench, vec![set("levels.a.0", 4)], "$value > $old");
+    refuses(&mut bench, vec![remove("levels.a.0")], "not $removed");
+    bench.write(vec![set("levels.a.0", 6)]).unwrap();
+    bench.write(vec![set("levels.b.2", 1)]).unwrap();
 }
 
 #[test]
