@@ -179,6 +179,25 @@ fn a_later_conversion_of_a_list_of_scalars_keeps_the_edit_of_an_item() {
 }
 
 #[test]
+fn a_restored_record_has_the_edit_of_an_item_and_not_a_later_conversion() {
+    let [mut one, mut two] = replicas(&json!({"name": "dam", "tags": ["a", "b"]}));
+    let mut three = one.fork(3);
+    one.set("doc.tags.0", "edited").unwrap();
+    for tick in 0..20 {
+        two.set("clock", tick).unwrap();
+    }
+    two.append_from("doc.tags", &"c").unwrap();
+    three.remove("doc").unwrap();
+    three.merge(&one);
+    three.merge(&two);
+    three.restore_record("doc").unwrap();
+    assert_eq!(
+        read(&three),
+        json!({"name": "dam", "tags": ["edited", "b", "c"]})
+    );
+}
+
+#[test]
 fn a_return_to_the_first_value_of_an_item_conflicts_with_an_edit() {
     let [mut one, mut two] = replicas(&json!(["a", "b"]));
     one.set("doc.0", "x").unwrap();

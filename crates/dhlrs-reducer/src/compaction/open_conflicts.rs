@@ -90,18 +90,22 @@ impl OpenConflicts {
             records: self.records.missing_from(base),
             ..KeptConflicts::default()
         };
-        for OpenCell { id, cell, writes } in self.cells {
+        for OpenCell {
+            id,
+            cell,
+            mut writes,
+        } in self.cells
+        {
             let left = base.tree.live_writes(&base.causality, id, &cell);
-            let writes = writes
-                .into_iter()
-                .filter(|(rank, _)| settled.contains(&rank.dot()));
-            let (staying, mut writes): (Vec<_>, Vec<_>) =
-                writes.partition(|(rank, _)| left.iter().any(|(other, _)| other == rank));
-            let Some(&(winner, _)) = staying.last() else {
+            let stays = |(rank, _): &(Rank, Value)| left.iter().any(|(other, _)| other == rank);
+            writes.retain(|(rank, _)| settled.contains(&rank.dot()));
+            let Some(last) = writes.iter().rposition(stays) else {
                 continue;
             };
-            // If a checkpoint lacks a later write, an event has replaced or removed it.
-            writes.retain(|(rank, _)| *rank < winner);
+            let winner = writes[last].0;
+            // If a checkpoint lacks a write that would win, an event has replaced or removed it.
+            writes.truncate(last);
+            writes.retain(|write| !stays(write));
             if !writes.is_empty() {
                 table.cells.insert((id, cell), Losers { winner, writes });
             }

@@ -10,6 +10,7 @@ use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId, Payload, TreeOp};
 use crate::Reducer;
 use crate::log::rank::Rank;
 use crate::tree::Tree;
+use crate::tree::cells::is_original;
 use crate::tree::node::Node;
 use crate::tree::world::World;
 
@@ -93,8 +94,10 @@ impl Reducer {
             }
             (_, None) => false,
             (TreeOp::Create { .. }, Some(node)) => node.is_alive(),
-            (TreeOp::Write { cell, .. }, Some(node)) => {
-                node.cells.get(cell).iter().any(|(rank, _)| is_later(rank))
+            (TreeOp::Write { cell, value, .. }, Some(node)) => {
+                let is_edit = |value| !is_original(&node.home, cell, value);
+                let mut writes = node.cells.get(cell).iter();
+                writes.any(|(rank, other)| is_later(rank) && (is_edit(other) || !is_edit(value)))
             }
             (TreeOp::Rename { .. }, Some(node)) => node.rare().renames.iter().any(is_later),
             (TreeOp::Reorder { parent, .. }, Some(node)) => {

@@ -10,6 +10,7 @@ use crate::log::rank::Rank;
 use crate::records::markers::Editors;
 use crate::records::overruled::{Overruled, RemovedRecord};
 use crate::records::removal::Removal;
+use crate::tree::cells::is_original;
 use crate::tree::node::Node;
 use crate::tree::shares::{share_label, sibling};
 
@@ -210,12 +211,17 @@ impl<'a> Rebuilder<'a> {
             .get(cell)
             .iter()
             .filter(|(rank, _)| !removes.kills_in(cell, &rank.dot()));
-        let winner = live
-            .clone()
-            .max_by_key(|(rank, _)| (self.edits.contains(rank), *rank))?;
-        for (rank, value) in
-            live.filter(|(rank, value)| self.edits.contains(rank) && !value.is_null())
-        {
+        let is_edit = |(rank, value): &&(Rank, Value)| {
+            let is_conversion = is_original(&node.home, cell, value) && node.is_created_with(rank);
+            self.edits.contains(rank) && !is_conversion
+        };
+        // Of equal keys, the last wins, as among the writes of a cell.
+        let winner = live.clone().max_by_key(is_edit)?;
+        let is_listed = |write: &&(Rank, Value)| {
+            !write.1.is_null()
+                && (is_edit(write) || write.1 == winner.1 && self.edits.contains(&write.0))
+        };
+        for (rank, value) in live.filter(is_listed) {
             let values = if *value == winner.1 {
                 &mut self.shown
             } else {

@@ -1,6 +1,6 @@
 //! Open conflicts outlast compaction, and end as they would without it.
 
-use dhlrs_bag::{Branch, Edit, Label, Row};
+use dhlrs_bag::{Branch, Edit, Label, List, Row, Value};
 use dhlrs_wire::{
     ControlRequest, Extra, Read, ReadRow, ReadTree, Refusal, Request, Selection, View, views,
 };
@@ -71,6 +71,37 @@ fn conflicts_survive_compaction_replays_and_checkpoints() {
         compact(&mut mesh);
         assert_eq!(conflicts(&mut mesh.nodes[at]), listed);
         assert_eq!(view(&mut mesh.nodes[at], views::CONFLICTS_CUT), []);
+    }
+}
+
+#[test]
+fn an_edit_of_a_scalar_item_outlasts_compaction_with_its_conflict() {
+    let mut mesh = Mesh::around_root(2);
+    let tags = List::new(vec!["a".into(), "b".into()]).unwrap();
+    mesh.nodes[0].set("tags", Value::List(tags));
+    mesh.settle();
+    mesh.cut(0, 1);
+    mesh.nodes[0].set("tags.0", "first");
+    mesh.nodes[0].set("tags.1", "second");
+    mesh.nodes[1].pass_ms(5_000);
+    mesh.nodes[1].set("tags.1", "other");
+    mesh.nodes[1].set("tags.1", "b");
+    mesh.link(0, 1);
+    mesh.settle();
+    let listed = conflicts(&mut mesh.nodes[0]);
+    assert_eq!(listed.len(), 2, "{listed:?}");
+    compact(&mut mesh);
+    for at in 0..2 {
+        mesh.restart(at);
+        let node = &mut mesh.nodes[at];
+        assert_eq!(conflicts(node), listed);
+        let items = node
+            .read("tags", 1, View::Stored)
+            .unwrap()
+            .rows
+            .split_off(1);
+        let values = items.into_iter().filter_map(|item| item.value);
+        assert_eq!(Vec::from_iter(values), ["first".into(), "second".into()]);
     }
 }
 
