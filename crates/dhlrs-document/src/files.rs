@@ -56,12 +56,14 @@ pub(crate) fn refuse_file(node: BagNode<'_>) -> Result<(), PlanError> {
     )))
 }
 
-/// Returns the edit that makes room for a file: an empty text is a form's placeholder. Other content would hide the file.
+/// Returns the edit that makes room for a file: an empty text or bag is a form's placeholder. Other content would hide the file.
 pub(crate) fn vacate(node: BagNode<'_>) -> Result<Option<Edit>, PlanError> {
     let path = node.path();
     match node.stored_value() {
         Some(Value::Null) => Ok(None),
-        Some(value) if value.as_text() == Some("") => Ok(Some(Edit::set(path, Value::Null))),
+        value if value.map_or(node.is_empty(), |value| value.as_text() == Some("")) => {
+            Ok(Some(Edit::set(path, Value::Null)))
+        }
         _ => Err(invalid(format!(
             "`{path}` has content, which would hide the file: attach the file to a field of its own, or remove the \
              content first"
