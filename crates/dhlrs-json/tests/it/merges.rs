@@ -1,7 +1,8 @@
 //! Single pairs of concurrent writes, and the conflicts that they leave.
 
 use dhlrs_bag::Value;
-use dhlrs_json::{TestDocuments, TestRecords};
+use dhlrs_blob::BlobId;
+use dhlrs_json::{Attachment, TestDocuments, TestRecords};
 use dhlrs_reducer::{ConflictKind, TestReplica};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -195,6 +196,26 @@ fn a_restored_record_has_the_edit_of_an_item_and_not_a_later_conversion() {
         read(&three),
         json!({"name": "dam", "tags": ["edited", "b", "c"]})
     );
+}
+
+#[test]
+fn a_file_that_is_replaced_beside_a_removal_stays_a_file() {
+    let attach = |replica: &mut TestReplica, digit: &str| {
+        let blob = BlobId {
+            hash: digit.repeat(64).parse().unwrap(),
+            size_bytes: 1,
+        };
+        let edits = Attachment::new(blob, "a.jpg", "").edits(&"photo".parse().unwrap());
+        replica.transaction(&edits.map(Into::into)).unwrap();
+    };
+    let mut one = TestReplica::new(1);
+    attach(&mut one, "a");
+    let mut two = one.fork(2);
+    attach(&mut one, "b");
+    two.remove("photo").unwrap();
+    two.merge(&one);
+    assert_eq!(two.bag().get("photo"), Some(&Value::Null));
+    assert_eq!(two.bag().get("photo?blob"), Some(&"b".repeat(64).into()));
 }
 
 #[test]

@@ -475,6 +475,9 @@ impl<'a> Attempt<'a> {
                     self.rewrite(*id, content, *first, *autocreated)?;
                 }
                 if let Some(write) = attributes {
+                    if content.is_none() {
+                        self.renew_file(*id, write)?;
+                    }
                     self.rewrite_attributes(*id, write)?;
                 }
                 Ok(())

@@ -1,6 +1,6 @@
 //! Turns the content that an edit gives to a bag node into tree ops: its scalar, its children and its attributes.
 
-use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value};
+use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value, marks};
 use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, TreeOp};
 use smallvec::{SmallVec, smallvec};
 
@@ -175,6 +175,30 @@ impl Attempt<'_> {
         self.note_cleared(id);
         let unseen = self.unseen;
         self.push(TreeOp::Clear { node, unseen })
+    }
+
+    /// Writes the null of a bag node again when it gets a file. A concurrent removal would otherwise take the null, and
+    /// leave an empty bag that hides the file.
+    pub(crate) fn renew_file(
+        &mut self,
+        id: NodeId,
+        write: &AttributesWrite,
+    ) -> Result<(), IntentError> {
+        let (AttributesWrite::Merge(given) | AttributesWrite::Replace(given)) = write;
+        let hash = given.get(marks::BLOB).filter(|hash| !hash.is_null());
+        let is_renewed = hash.is_some()
+            && !self.is_made(id)
+            && self.bag.node_by_id(id).is_some_and(|old| {
+                old.stored_value() == Some(&Value::Null) && old.attribute(marks::BLOB) != hash
+            });
+        if !is_renewed {
+            return Ok(());
+        }
+        self.push(TreeOp::Write {
+            node: self.home(id)?,
+            cell: Cell::Scalar,
+            value: Value::Null,
+        })
     }
 
     pub(crate) fn rewrite_attributes(
