@@ -99,6 +99,19 @@ pub(crate) fn parse(description: &Document) -> Option<(BlobId, Attributes)> {
     Some((blob_of(&attributes)?, attributes))
 }
 
+/// Refuses a description with further keys. It would read like a file, and have none.
+pub(crate) fn refuse_extended(members: &[(Text, Document)]) -> Result<(), PlanError> {
+    let mut described = members
+        .iter()
+        .filter(|(key, _)| key.as_str() == marks::FILE);
+    if described.any(|member| parse(&Document::Object(vec![member.clone()])).is_some()) {
+        return Err(invalid(
+            "`$file` must be the only key of its object: put the other fields beside that object",
+        ));
+    }
+    Ok(())
+}
+
 fn fields(description: &Document) -> Option<&[(Text, Document)]> {
     match description {
         Document::Object(members)

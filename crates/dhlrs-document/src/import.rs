@@ -169,13 +169,22 @@ impl Importer<'_> {
         replaces: bool,
     ) -> Result<(), PlanError> {
         row.attributes.remove(marks::SHAPE);
+        let is_object = new.row.value.is_none() && !new.is_list() && !new.is_file();
         if let Some(old) = old {
             row.attributes.remove(marks::KEY);
+            if is_object
+                && !replaces
+                && self.rules.mode != ImportMode::IfMissing
+                && let Err(error) = files::refuse_file(old)
+            {
+                let nodes = 1 + new.below.len() as u64;
+                self.plan.skipped.push((nodes, error));
+                return Ok(());
+            }
             if self.rules.mode != ImportMode::IfMissing {
                 self.release(old, new);
             }
         }
-        let is_object = new.row.value.is_none() && !new.is_list() && !new.is_file();
         if self.rules.mode == ImportMode::IfMissing
             && old.is_some_and(|old| !(is_empty_root(old) || is_object && old.is_bag()))
         {

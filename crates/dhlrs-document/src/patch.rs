@@ -28,6 +28,9 @@ pub(crate) fn patch(
         Document::Object(members) if !files::is_description(document) => members,
         _ => return writer.set(path, document, placement),
     };
+    if let Some(file) = old.filter(|old| path.query().is_none() && files::is_file(*old)) {
+        return members.first().map_or(Ok(()), |_| files::refuse_file(file));
+    }
     let is_list = old.is_some_and(|old| match old.stored_value() {
         Some(value) => value.as_list().is_some(),
         None => marks::is_marked_list(old),

@@ -1,6 +1,7 @@
 //! Plans the steps of a write, each on the result of the steps before it.
 
 mod fork;
+mod plain_set;
 
 use std::borrow::Cow;
 
@@ -21,8 +22,8 @@ use crate::labels::UniqueLabels;
 use crate::patch::patch;
 use crate::paths::{Place, Reach, check_label, check_merge, follow};
 use crate::planter::Style;
-use crate::scalars::{stored_scalar, untyped_plain};
 use fork::Fork;
+use plain_set::{keep_type, replace_file, save_of_list};
 
 /// The plain edits of a write. They are valid only for the tree that they were planned on.
 #[derive(Debug, Default)]
@@ -217,6 +218,13 @@ impl<'a> Planner<'a, '_> {
         {
             return self.document(path, &action, step.precondition);
         }
+        let context = self.style.context;
+        if context.is_replica
+            && context.is_untyped
+            && let Some(action) = save_of_list(self.fork.tree(), &step.edit)
+        {
+            return self.document(step.edit.path(), &action, step.precondition);
+        }
         self.plain(step)
     }
 
@@ -251,9 +259,9 @@ impl<'a> Planner<'a, '_> {
             planned.to_mut().precondition = precondition;
         }
         if self.style.context.is_untyped {
-            self.keep_type(&mut planned);
+            keep_type(self.fork.tree(), &mut planned);
         }
-        self.replace_file(&mut planned);
+        replace_file(self.fork.tree(), &mut planned);
         if let Edit::Move { to, .. } = &step.edit {
             let placed = self.destination(given, to, planned.edit.path())?;
             if let Some(placed) = placed
@@ -338,41 +346,6 @@ impl<'a> Planner<'a, '_> {
         self.push_all(after);
         self.mark_objects(place.objects);
         Ok(())
-    }
-
-    /// Makes a plain `set` of other content than null take the place of a file, instead of hiding it.
-    fn replace_file(&self, step: &mut Cow<'_, GuardedEdit>) {
-        if let Edit::Set {
-            path,
-            content: Some(content),
-            attributes: None,
-            ..
-        } = &step.edit
-            && !matches!(content, Content::Value(Value::Null))
-            && path.query().is_none()
-            && let Some(file) = self.fork.tree().stored_node(path)
-            && files::is_file(file)
-            && let Edit::Set { attributes, .. } = &mut step.to_mut().edit
-        {
-            *attributes = Some(files::other_attributes(file));
-        }
-    }
-
-    /// Gives the value of a plain `set` the type of the stored value or attribute.
-    fn keep_type(&self, step: &mut Cow<'_, GuardedEdit>) {
-        let Edit::Set {
-            path,
-            content: Some(Content::Value(value)),
-            ..
-        } = &step.edit
-        else {
-            return;
-        };
-        if let Some(value) = untyped_plain(value, stored_scalar(self.fork.tree(), path))
-            && let Edit::Set { content, .. } = &mut step.to_mut().edit
-        {
-            *content = Some(Content::Value(value));
-        }
     }
 
     fn document(
@@ -489,9 +462,10 @@ impl<'a> Planner<'a, '_> {
     fn finish_import(&mut self, mut import: ImportPlan) -> Result<(), PlanError> {
         for (path, description) in import.files {
             let attached = self.document(&path, &Action::set(description), None);
+            let named = |error: PlanError| error.kind.because(format!("{path}: {}", error.message));
             import
                 .skipped
-                .extend(attached.err().map(|error| (1, error)));
+                .extend(attached.err().map(|error| (1, named(error))));
         }
         for (nodes, error) in import.skipped {
             if !self.style.context.is_batch {

@@ -177,6 +177,7 @@ impl<'a> Planter<'a> {
                 ),
             },
             Document::Object(members) => {
+                files::refuse_extended(members)?;
                 // A later write or removal could leave the bag with the labels 0, 1, 2 …, which read as a list.
                 let needs_mark = members.is_empty()
                     || members.iter().any(|(key, _)| key.as_str() == "0")

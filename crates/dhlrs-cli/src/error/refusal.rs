@@ -226,7 +226,9 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         RefusalKind::Missing => "`dhlrs ls` lists the existing bag nodes",
         RefusalKind::Exists => "remove the existing bag node, or choose another path",
         RefusalKind::Cycle => "a bag cannot be moved into itself",
-        RefusalKind::ThroughScalar => "--overwrite turns the value above ADDRESS into a bag",
+        RefusalKind::ThroughScalar => {
+            "remove the value above ADDRESS, or let `set --overwrite` turn it into a bag"
+        }
         RefusalKind::BadPosition => "`dhlrs ls` lists the existing labels",
         RefusalKind::ResolverGuard => {
             "a resolver computes this value: write to the address that it reads, or remove the resolver"

@@ -175,6 +175,21 @@ async fn a_file_that_the_store_lacks_is_skipped_and_reported() {
 }
 
 #[tokio::test]
+async fn an_object_is_not_merged_into_a_file_and_a_value_replaces_it() {
+    let (_node, stores) = both_kinds().await;
+    for store in stores {
+        store.attach("l.photo", Cursor::new(b"wall")).await.unwrap();
+        let file = Cursor::new(json!({"photo": {"caption": "north"}, "n": 1}).to_string());
+        let report = import(&store).read(file).await.unwrap();
+        assert_eq!(report.skipped.nodes, 2, "{report:?}");
+        assert_eq!(shown(&store, "l").await["n"], 1);
+        store.fetch("l.photo", tokio::io::sink()).await.unwrap();
+        read(import(&store), json!({"photo": "gone"})).await;
+        store.fetch("l.photo", tokio::io::sink()).await.unwrap_err();
+    }
+}
+
+#[tokio::test]
 async fn a_table_with_other_keys_replaces_a_list_by_an_object() {
     let (_node, store) = holding(records()).await;
     read(table(&store).key("id").replace(), "id\nb\nd\n").await;

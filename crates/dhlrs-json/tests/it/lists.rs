@@ -34,6 +34,30 @@ fn a_number_is_a_position_in_a_list_of_scalars() {
 }
 
 #[test]
+fn an_untyped_set_that_adds_a_scalar_is_written_item_by_item_in_a_replica() {
+    let mut store = Store::new(None);
+    store.write("doc", set(&json!(["a"]), false));
+    let longer = Document::parse(r#"["a","b"]"#)
+        .unwrap()
+        .into_value()
+        .unwrap();
+    let steps = [put("doc", longer)];
+    for is_untyped in [false, true] {
+        let context = Context {
+            is_replica: true,
+            is_untyped,
+            ..Context::default()
+        };
+        let mut bag = store.bag().clone();
+        let edits = plan(&bag, &steps, &context).unwrap().into_edits();
+        bag.edit_all(&edits).unwrap();
+        let list = bag.node(&"doc".parse().unwrap()).unwrap();
+        assert_eq!(list.to_type::<Json>().unwrap(), json!(["a", "b"]));
+        assert_eq!(list.is_bag(), is_untyped);
+    }
+}
+
+#[test]
 fn a_list_takes_no_named_child_and_no_part_of_an_item() {
     for mut store in stores(&json!([{"id": 1}, {"id": 2}])) {
         let removed = labels(&store).remove(1);
