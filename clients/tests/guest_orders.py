@@ -82,7 +82,7 @@ class Orders(unittest.TestCase):
         self.refuses("denied", guest.set, "menu.soup.price", 0)
         guest.set("requests.ana.r2", valid | {"dish": "caviar"})
         self.refuses("check_failed", guest.expire, "requests.ana.r2.dish", 1)
-        self.refuses("check_failed", guest.attach, "requests.ana.r2", b"junk")
+        self.refuses("check_failed", guest.attach, "requests.ana.r2.scan", b"junk")
         self.refuses("check_failed", lambda: cook.set("orders.eve", {}, ttl_s=600))
         guest.expire("requests.ana.r2", 600)
         self.start_worker()

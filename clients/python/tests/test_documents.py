@@ -193,9 +193,9 @@ class Lists(Case):
     def test_an_attachment_stays_with_its_record(self):
         store = self.store(self.node())
         store.set("cart", [{"item": "tea"}, {"item": "milk", "n": 1}])
-        store.attach("cart.#1", b"photo")
+        store.attach("cart.#1.photo", b"photo")
         store.update("cart", lambda cart: [{**cart[1], "n": 2}])
-        self.assertEqual(store.fetch("cart.0"), b"photo")
+        self.assertEqual(store.fetch("cart.0.photo"), b"photo")
 
     def test_an_update_follows_the_files_of_equal_rows(self):
         store = self.store(self.node())

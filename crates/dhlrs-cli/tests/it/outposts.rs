@@ -118,7 +118,7 @@ fn a_copy_with_all_attachments_fetches_old_new_and_late_files() {
     );
     says(&waited, 4, &["1 attachment to fetch"]);
     let again = camp(&world, &to_hub);
-    for path in ["t2.leaf", "t2", "loose"] {
+    for path in ["t2.leaf", "t3", "loose"] {
         attach(&again, path);
     }
     again.dhlrs(&world, &["sync", "//field"]).ok();
@@ -126,7 +126,7 @@ fn a_copy_with_all_attachments_fetches_old_new_and_late_files() {
         .ok();
     again.terminate();
     hub.terminate();
-    for path in ["t1.leaf", "t2.leaf", "t2", "loose"] {
+    for path in ["t1.leaf", "t2.leaf", "t3", "loose"] {
         assert_eq!(
             town.dhlrs(&world, &["fetch", &format!("//field/{path}"), "-"])
                 .ok(),

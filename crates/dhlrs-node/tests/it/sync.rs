@@ -76,7 +76,6 @@ async fn a_file_that_stays_missing_is_a_problem_until_it_is_replaced() {
         let report = node.report_of(None, true).await.unwrap();
         Vec::from_iter(report.problems.listed().iter().map(|problem| problem.kind))
     };
-    store.set("map", 1).await.unwrap();
     store.set("map?size", 3).await.unwrap();
     store
         .set("map?blob", "ab".repeat(32).as_str())

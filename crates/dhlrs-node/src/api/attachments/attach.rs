@@ -20,8 +20,10 @@ use crate::mailbox::shared::Call;
 
 impl StoreHandle {
     /// Attaches content to a bag node, and creates the bag node if it is missing. A bag node with children or a value is
-    /// refused, because they would hide the file. The store's process checks and keeps the
-    /// bytes piece by piece. Then the bag node gets the attributes `blob` (the blake3 hash), `size`, `mime` and `file`. A
+    /// refused, because they would hide the file.
+    ///
+    /// The store's process checks and keeps the bytes piece by piece.
+    /// Then the bag node gets the attributes `blob` (the blake3 hash), `size`, `mime` and `file`. A
     /// replicated store replicates only the attributes; the bytes go to the processes that [fetch](Self::fetch) them.
     ///
     /// The content is read twice, 256 KiB at a time, and must not change during the upload.
@@ -191,7 +193,8 @@ impl AttachBuilder<'_> {
         for extra in self.to.extras.drain(..) {
             write = write.with_extra(Some(extra));
         }
-        let written = write.timeout(self.patience.limit()).await?;
+        let written = write.timeout(self.patience.limit()).await;
+        let written = written.map_err(Error::without_edit)?;
         self.patience.begin();
         if self.was_pruned(&outline).await {
             self.upload(&outline).await?;
