@@ -29,10 +29,10 @@ function format(value, depth) {
   if (Array.isArray(value)) return `[${Array.from(value, (item) => format(item, depth + 1)).join(",")}]`;
   if (typeOf(value) !== "bag") return formatValue(Object.is(value, -0) ? new Float(value) : value);
   const entries = value instanceof Map ? Array.from(value, ([key, member]) => [String(key), member]) : Object.entries(value);
-  if (entries.length === 1 && entries[0][0] === "$file" && typeof entries[0][1]?.hash === "string") return `{"$file":${format(entries[0][1], depth + 1)}}`;
   let members = "";
   for (const [key, member] of entries) {
-    if (member !== undefined) members += `${members && ","}${JSON.stringify(key[0] === "$" && TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`;
+    const isEscaped = key[0] === "$" && TAG.test(key) && !(key === "$file" && typeof member?.hash === "string");
+    if (member !== undefined) members += `${members && ","}${JSON.stringify(isEscaped ? `$${key}` : key)}:${format(member, depth + 1)}`;
   }
   return `{${members}}`;
 }

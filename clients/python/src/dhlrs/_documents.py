@@ -19,23 +19,19 @@ def encode(document: Any) -> Any:
     if type(document) in _AS_IS:
         return document
     if isinstance(document, (dict, Mapping)):
-        if "$file" in document and _is_file(document):
-            return {"$file": encode(document["$file"])}
-        return {_encode_key(key): encode(member) for key, member in document.items()}
+        return {_encode_key(key, member): encode(member) for key, member in document.items()}
     if isinstance(document, list | tuple):
         return [encode(item) for item in document]
     fields = _values.members_of(document)
     return _values.encode_scalar(document) if fields is None else encode(fields)
 
 
-def _is_file(document: Mapping[str, Any]) -> bool:
-    fields = document["$file"]
-    return len(document) == 1 and isinstance(fields, Mapping) and type(fields.get("hash")) is str
-
-
-def _encode_key(key: object) -> str:
+def _encode_key(key: object, member: object) -> str:
     label = _values.checked_label(key)
-    return "$" + label if "$" in label and _TAG.fullmatch(label) else label
+    if "$" not in label or not _TAG.fullmatch(label):
+        return label
+    is_file = label == "$file" and isinstance(member, Mapping) and type(member.get("hash")) is str
+    return label if is_file else "$" + label
 
 
 def decode(json: Any) -> Any:
