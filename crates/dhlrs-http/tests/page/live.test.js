@@ -116,15 +116,16 @@ test("the pages of a list follow its order", async (t) => {
   await store.set("list", Array.from({ length: 202 }, (_, id) => ({ id })));
   await page.goto(node.url);
   await rowOf(page, "list").locator(".twisty").click();
-  const beginsWith = (...labels) => eventually(async () => {
+  const labels = (await store.query("list.*")).rows.map((row) => row.label);
+  const beginsWith = (...ids) => eventually(async () => {
     const items = (await drawnRows(page)).filter(([depth]) => depth === 2);
-    assert.deepEqual(items.slice(0, 2).map(([, label]) => label), labels);
+    assert.deepEqual(items.slice(0, 2).map(([, label]) => label), ids.map((id) => labels[id]));
   });
-  await beginsWith("0", "1");
+  await beginsWith(0, 1);
   await store.update("list", (items) => [items.pop(), ...items]);
-  await beginsWith("201", "0");
+  await beginsWith(201, 0);
   await page.locator('[data-action="next"][data-for="list"]').click();
-  await beginsWith("199", "200");
-  await store.move("list.5");
-  await eventually(async () => assert.equal((await drawnRows(page)).at(-1)[1], "5"));
+  await beginsWith(199, 200);
+  await store.move(["list", labels[5]]);
+  await eventually(async () => assert.equal((await drawnRows(page)).at(-1)[1], labels[5]));
 });

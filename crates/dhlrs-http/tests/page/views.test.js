@@ -107,14 +107,16 @@ test("markup in labels, values, attributes, reasons and file names stays text", 
   const page = await open(t, "store=field");
   await field.set([MARKUP], MARKUP, { reason: MARKUP });
   await field.set("<img src=x onerror=alert(1)>?<img>", MARKUP);
-  await field.attach([MARKUP], "<script>alert(1)</script>", { name: "<img>.html", type: "text/html" });
   await eventually(async () => assert.deepEqual(await drawnRows(page), [[1, MARKUP, `"${MARKUP}"`]]));
+  await field.set([MARKUP], null);
+  await field.attach([MARKUP], "<script>alert(1)</script>", { name: "<img>.html", type: "text/html" });
   await rowOf(page, MARKUP).click();
-  await shows(page, "#details", /onerror.*Attachment.*<img>\.html.*Attributes.*<img>.*History.*onerror/s);
+  await shows(page, "#details", /Attachment.*<img>\.html.*Attributes.*<img>.*History.*onerror/s);
   await shows(page, "#details", /History.*anonymous:http.*onerror.*onerror/s);
   await shows(page, "#changes", /onerror.*onerror.*onerror/s);
   const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
   assert.equal(readFileSync(await download.path(), "utf8"), "<script>alert(1)</script>");
+  await field.set("text", MARKUP);
   await page.getByLabel("Path or pattern").fill("*");
   await page.keyboard.press("Enter");
   await shows(page, "#matches", /onerror.*onerror/s);
@@ -236,7 +238,8 @@ test("the table shows plain text, local times, photos first, and the rows with a
 
 test("a branch is edited as JSON, unless another writer has changed it", async (t) => {
   await node.run("set", "//main", '{"o":{"t":21.0,"items":[{"price":{"$dec":"1.50"}}]}}', "--type=json");
-  const page = await open(t, "store=main&path=o&view=document");
+  // The item changes in all its values, so it gets a new label while the tree shows the old one.
+  const page = await open(t, "store=main&path=o&view=document", { statuses: [404] });
   const text = '{\n  "t": 21.0,\n  "items": [\n    {\n      "price": {"$dec":"1.50"}\n    }\n  ]\n}';
   await eventually(async () => assert.equal(await page.inputValue("#document"), text));
   await page.fill("#document", text.replace("1.50", "2.00"));
