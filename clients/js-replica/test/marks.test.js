@@ -67,6 +67,8 @@ test("browsers stay in sync while records are removed whole and restored", async
     assert.deepEqual(await call(olga, "get", "huts"), {});
     await base.field.restoreRecord("huts.lake");
     await base.meets(...pages);
-    assert.deepEqual([await call(olga, "get", "huts.lake"), await call(nina, "conflicts")], [hut(beds), []]);
+    const restored = await call(olga, "get", "huts.lake");
+    assert.equal(restored.guest.$file.size, `photo ${beds}`.length);
+    assert.deepEqual([{ ...restored, guest: null }, await call(nina, "conflicts")], [hut(beds), []]);
   }
 });
