@@ -22,9 +22,9 @@ impl StoreHandle {
     /// Attaches content to a bag node, and creates the bag node if it is missing. A bag node with children or a value is
     /// refused, because they would hide the file.
     ///
-    /// The store's process checks and keeps the bytes piece by piece.
-    /// Then the bag node gets the attributes `blob` (the blake3 hash), `size`, `mime` and `file`. A
-    /// replicated store replicates only the attributes; the bytes go to the processes that [fetch](Self::fetch) them.
+    /// The store's process checks and keeps the bytes piece by piece. Then the bag node gets the attributes `blob` (the
+    /// blake3 hash), `size`, `mime` and `file`. A replicated store replicates only the attributes; the bytes go to the
+    /// processes that [fetch](Self::fetch) them.
     ///
     /// The content is read twice, 256 KiB at a time, and must not change during the upload.
     ///
