@@ -450,12 +450,14 @@ async fn a_token_with_scopes_gains_no_file_by_its_hash() {
         // Without the key `mask`, this data looks like a description.
         let record = "/v2/stores/main/orders/o3";
         let masked = json!({ "f": { "$file": fields, "mask": 1 } });
-        assert_eq!(
-            ask_as(&world, TILL, &format!("PUT {record}"), &masked)
-                .await
-                .0,
-            200
-        );
+        for (below, body, status) in [
+            ("", masked, 400),
+            ("", json!({ "f": { "mask": 1 } }), 200),
+            ("/f/$file", fields.clone(), 200),
+        ] {
+            let request = format!("PUT {record}{below}");
+            assert_eq!(ask_as(&world, TILL, &request, &body).await.0, status);
+        }
         let unmask = json!({ "base": { "f": { "mask": 1 } }, "value": { "f": {} } });
         ask_as(&world, TILL, &format!("PUT {record}?base"), &unmask).await;
         let download = format!("GET {record}/f?attachment");
