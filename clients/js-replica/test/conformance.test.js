@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { revive } from "../../js/src/index.js";
 import { execute, passes, setup } from "../../js/test/conformance.js";
 import { Base, call } from "./field.js";
 
@@ -12,5 +13,5 @@ test("a copy passes the conformance suite, and its base has the same documents",
   const store = setup.stores.find(({ name }) => name === "replicated");
   await passes(t, store, (_, step) => page.evaluate(`(${execute})(field, ${JSON.stringify(step)}, self.dhlrs.Decimal)`));
   await base.meets(page);
-  assert.deepEqual(await base.field.get("suite"), await call(page, "get", "suite"));
+  assert.deepEqual(await base.field.get("suite"), revive(await call(page, "get", "suite")));
 });
