@@ -4,7 +4,7 @@ import { DhlrsError } from "./errors.js";
 import { Followed } from "./followed.js";
 import { durationOf, withQuery } from "./http.js";
 import { Claim, delayRelease } from "./lock.js";
-import { checkSlashes, checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
+import { checkSlashes, checkedChange, refuseCallback, refuseQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
 import { isPattern, namesAttributes, pathOf, segmentOf } from "./paths.js";
 import { Caller } from "./present-user.js";
@@ -13,7 +13,7 @@ import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
 import { UpdateTurn, attributed } from "./update-turn.js";
 import { revive } from "./values.js";
 import { View } from "./view.js";
-import { warn, warnOfQueryNotes } from "./warnings.js";
+import { warnOfQueryNotes } from "./warnings.js";
 import { documentChangesOf, typedChangesOf } from "./watch.js";
 import { formatStep, uploadOf, withOptions, writtenOf } from "./writes.js";
 
@@ -120,7 +120,7 @@ export class DocumentStore {
    * @returns {Promise<{ value: Stated<T>, revision: string, notes?: import("./warnings.js").Note[] } | undefined>}
    */
   async read(path = "", { at, reach, signal, ...others } = {}) {
-    warnOfQuery(others);
+    refuseQuery(others);
     const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
     return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
   }
@@ -210,7 +210,7 @@ export class DocumentStore {
    * @returns {Followed<Current<T>>}
    */
   follow(path = "", options = {}) {
-    warnOfCallback("follow", options);
+    refuseCallback("follow", options);
     const { signal, ...others } = options;
     const source = this.#source(path, others);
     return new Followed(async function* (signal) {
@@ -248,7 +248,7 @@ export class DocumentStore {
    * @returns {AsyncGenerator<Change, void>}
    */
   watch(path = "", options = {}) {
-    warnOfCallback("watch", options);
+    refuseCallback("watch", options);
     return this.#changes(path, options);
   }
 
@@ -452,7 +452,7 @@ export class DocumentStore {
   async lock(path, work, { ttlMs = 15_000, wait = true, waitMs, signal } = {}) {
     if (typeof work !== "function") throw new TypeError("`lock` takes a path and a function");
     if (waitMs !== undefined && typeof waitMs !== "number") throw new TypeError("waitMs must be a number of milliseconds");
-    if (wait && wait !== true && waitMs === undefined) warn(`\`wait: ${wait}\` sets no limit for a lock: use \`waitMs\``);
+    if (wait && wait !== true && waitMs === undefined) throw new TypeError("`wait` must be true or false: to limit the wait, use `waitMs`");
     if (waitMs !== undefined && !(wait && waitMs >= 0)) throw new RangeError("waitMs must be at least 0, and cannot be used with `wait: false`");
     const url = this._url(path);
     // Only the first request waits for its turn. Behind other writes, a renewal or a release could come after the deadline.

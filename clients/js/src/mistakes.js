@@ -1,9 +1,8 @@
-// The causes and remedies of common mistakes. A call that can succeed gets only a warning.
+// Refuses common mistakes before a call is sent, and names their remedies.
 
 import { DhlrsError } from "./errors.js";
 import { syntaxOf } from "./paths.js";
 import { typeOf } from "./values.js";
-import { warn } from "./warnings.js";
 
 const QUERY_OPTIONS = ["where", "args", "sort", "desc", "limit", "fields", "count", "after"];
 const RETURN_REMEDY = "return the whole new value, as in `(list) => [...list, item]`";
@@ -21,21 +20,21 @@ export function checkedChange(change) {
     const value = await change(before);
     if (value === undefined) throw new TypeError(`the function of \`update\` has returned undefined: ${RETURN_REMEDY}`);
     if (typeof value !== "object" && before && (Array.isArray(before) || typeOf(before) === "bag")) {
-      warn(`\`update\` replaces a list or an object by the ${typeof value} that its function returns (\`push\` returns a length): ${RETURN_REMEDY}`);
+      throw new TypeError(`the function of \`update\` has returned a ${typeof value} for a list or an object (\`push\` returns a length): ${RETURN_REMEDY}, or use \`set\``);
     }
     return value;
   };
 }
 
 /** @type {(method: string, options: unknown) => void} */
-export function warnOfCallback(method, options) {
-  if (typeof options === "function") warn(`\`${method}\` never calls a callback: write \`for await (const next of store.${method}(path))\``);
+export function refuseCallback(method, options) {
+  if (typeof options === "function") throw new TypeError(`\`${method}\` takes no callback: write \`for await (const next of store.${method}(path))\``);
 }
 
 /** @param {object} options Those that a read does not know. */
-export function warnOfQuery(options) {
-  const name = QUERY_OPTIONS.find((name) => name in options);
-  if (name) warn(`\`get\` and \`read\` ignore \`${name}\`, and return everything: use \`query("PATH.*", { ${name} })\``);
+export function refuseQuery(options) {
+  const name = QUERY_OPTIONS.find((name) => Object(options)[name] !== undefined);
+  if (name) throw new TypeError(`\`get\` and \`read\` take no \`${name}\`: use \`query("PATH.*", { ${name} })\``);
 }
 
 /**

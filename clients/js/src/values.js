@@ -1,7 +1,6 @@
 // The values of a store, and their typed JSON.
 
 import { parseJson } from "./json.js";
-import { warn } from "./warnings.js";
 
 /** @typedef {null | boolean | number | bigint | string | Uint8Array | Decimal | Float | Timestamp} Scalar */
 /** @typedef {Scalar | Scalar[]} Value */
@@ -270,7 +269,7 @@ export function typeOf(value) {
   const tag = Object.prototype.toString.call(value);
   // The streams and file handles of Node look like plain objects.
   if (typeof Object(value).read === "function" && ("pipe" in Object(value) || "fd" in Object(value))) {
-    warn(`the value is a stream or an open file, whose content is not stored: ${FILE_REMEDY}`);
+    throw new TypeError(`a store cannot hold a stream or an open file: ${FILE_REMEDY}`);
   }
   if (value instanceof Map || tag === "[object Object]") return "bag";
   if (/Blob|File|ReadableStream|ArrayBuffer/.test(tag)) throw new TypeError(`a store cannot hold ${tag}: ${FILE_REMEDY}`);

@@ -55,10 +55,8 @@ test("a limit replaces the time for retries", async (t) => {
   await assert.rejects(hasty.store.lock("pier", assert.fail, { waitMs: 0.001 }), { kind: "unavailable" });
 });
 
-test("a text as waitMs is refused, and a number as wait gives a warning", async (t) => {
+test("a text as waitMs is refused, and so is a number as wait", async (t) => {
   const { store } = await scripted(t, []);
   await assert.rejects(store.lock("pier", assert.fail, { waitMs: "40" }), TypeError);
-  const warn = t.mock.method(console, "warn", () => {});
-  await store.lock("pier", () => {}, { wait: 40 });
-  assert.match(warn.mock.calls[0].arguments[0], /waitMs/);
+  await assert.rejects(store.lock("pier", assert.fail, { wait: 40 }), /waitMs/);
 });

@@ -60,6 +60,6 @@ class LockRequests(unittest.TestCase):
         with self.assertRaisesRegex(dhlrs.Error, "unavailable"), store.lock("pier", wait_s=1e-6):
             pass
 
-    def test_a_number_as_wait_gives_a_warning(self):
-        with self.assertLogs("dhlrs") as logs, self.scripted().lock("pier", wait=4):
-            self.assertIn("wait_s", logs.output[0])
+    def test_a_number_as_wait_is_refused(self):
+        with self.assertRaisesRegex(TypeError, "wait_s"), self.scripted().lock("pier", wait=4):
+            pass

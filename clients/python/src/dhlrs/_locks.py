@@ -65,7 +65,7 @@ class Claim:
         if wait_s is not None and not (wait and wait_s >= 0):
             raise ValueError("`wait_s` must be at least 0, and cannot be used with `wait=False`")
         if wait and not isinstance(wait, bool) and wait_s is None:
-            _log.warning("`wait=%r` sets no limit for the lock %s: use `wait_s`", wait, self._path)
+            raise TypeError("`wait` must be True or False: to limit the wait, use `wait_s`")
         self._is_limited = 0 < (wait_s or 0) < math.inf
         until_s = time.monotonic() + (math.inf if wait_s is None else wait_s) if wait else 0
         pauses = _pauses()

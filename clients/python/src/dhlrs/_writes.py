@@ -8,6 +8,7 @@ import os
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping
+from datetime import datetime
 from decimal import Decimal
 from typing import IO, Any
 
@@ -25,6 +26,7 @@ UPDATE_S = 60.0
 _CONFLICT_PAUSE_ATTEMPTS = 8
 """The longest first pause, in durations of the failed attempt: rivals need about as long."""
 _CONFLICT_PAUSE_S_MAX = 1.0
+_SCALARS = (type(None), int, float, str, bytes, Decimal, datetime)
 
 
 def replace(
@@ -235,8 +237,11 @@ def update(
         only_if: Condition = "missing" if old is None else Revision.parse(old.etag)
         before = copy.deepcopy(default) if old is None else decode(old.json)
         value = function(before)
-        if value is None and isinstance(before, dict | list):
-            raise TypeError("the function has returned None: return the changed value")
+        if isinstance(before, dict | list) and isinstance(value, _SCALARS):
+            raise TypeError(
+                f"the function has returned {value!r:.40} for a list or a dict: "
+                "return the changed value, or use `set`"
+            )
         request = write("PUT", store.url(path), "update", encode(value), only_if, reason)
         try:
             _written_of((yield request).json)
