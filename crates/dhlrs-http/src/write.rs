@@ -313,13 +313,12 @@ fn set(path: Path<'static>, (content, attributes): (Option<Content>, Option<Attr
     }
 }
 
-/// Parses the revision in an `ETag`. Accepts weak tags, because a proxy that compresses a response marks the tag as
-/// weak.
+/// Parses the revision in an `ETag`. A proxy that compresses a response marks the tag as weak, or appends `-gzip`.
 fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
     let revision = tag
         .trim_start_matches("W/")
         .trim_matches('"')
-        .split(';')
+        .split([';', '-'])
         .next()
         .unwrap_or_default()
         .parse();

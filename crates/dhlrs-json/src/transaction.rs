@@ -220,8 +220,8 @@ fn condition_of(
         }
         Some("missing") => Ok((Some(Precondition::Missing), None)),
         Some("present") => Ok((Some(Precondition::Present), None)),
-        // An `ETag` may have a hash after its revision.
-        Some(tag) => match tag.split(';').next().unwrap_or_default().parse() {
+        // An `ETag` may have a hash after its revision, or the suffix of a proxy.
+        Some(tag) => match tag.split([';', '-']).next().unwrap_or_default().parse() {
             Ok(revision) => Ok((None, Some(revision))),
             Err(_) => wrong("`if` must be `missing`, `present` or INCARNATION/REVISION"),
         },

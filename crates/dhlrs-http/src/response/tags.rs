@@ -35,7 +35,8 @@ impl Tag<'_> {
                 || tag
                     .trim_end_matches('"')
                     .split_once(';')
-                    .is_some_and(|(_, hash)| hash == self.hash)
+                    // A proxy that compresses a response may append `-gzip`.
+                    .is_some_and(|(_, hash)| hash.split('-').next() == Some(self.hash))
         })
     }
 
