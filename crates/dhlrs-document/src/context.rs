@@ -16,7 +16,7 @@ pub struct Context<'a> {
     pub is_batch: bool,
     /// Whether plain edits pass unchanged, because their writer has computed them from a tree.
     pub is_literal: bool,
-    /// Whether a single value takes the type of the decimal, time or bytes that it replaces.
+    /// Whether a single value takes the type of the value that it replaces, if it is a spelling of that type.
     pub is_untyped: bool,
     /// Whether an update in a replica also writes the unchanged values.
     pub confirms: bool,

@@ -259,7 +259,7 @@ impl<'a> Planner<'a, '_> {
             planned.to_mut().precondition = precondition;
         }
         if self.style.context.is_untyped {
-            keep_type(self.fork.tree(), &mut planned);
+            keep_type(self.fork.tree(), &mut planned)?;
         }
         replace_file(self.fork.tree(), &mut planned);
         if let Edit::Move { to, .. } = &step.edit {

@@ -3,10 +3,11 @@
 use std::mem::discriminant;
 
 use dhlrs_bag::document::Document;
-use dhlrs_bag::formats::{bytes_of_base64, value_to_json};
+use dhlrs_bag::formats::{bytes_of_base64, number_from_json, value_to_json};
 use dhlrs_bag::{Bag, List, VALUE_BYTES_MAX, Value};
 use dhlrs_path::Path;
 
+use crate::error::{PlanError, invalid};
 use crate::item_matcher::sources;
 
 /// Converts a value to the type of the stored one, if it is a spelling of that type. JavaScript writes 21.0 as 21, and
@@ -61,13 +62,38 @@ pub(crate) fn untyped(value: &Value, stored: Option<&Value>) -> Option<Value> {
     }
 }
 
-/// Like [`untyped`], for a plain edit. There a float comes as a decimal, so that it can keep its zeros.
-pub(crate) fn untyped_plain(value: &Value, stored: Option<&Value>) -> Option<Value> {
-    match (value, stored) {
-        (Value::Decimal(_), Some(Value::Decimal(_))) => None,
-        (Value::Decimal(number), _) => number.to_string().parse().ok().map(Value::Float),
-        _ => untyped(value, stored),
+/// Like [`untyped`], for a plain edit. There bytes are the spelling of a number, which a decimal or a text can keep.
+pub(crate) fn untyped_plain(
+    value: &Value,
+    stored: Option<&Value>,
+) -> Result<Option<Value>, PlanError> {
+    let text = stored.and_then(Value::as_text);
+    let keeps_text = text.is_some_and(looks_like_scalar);
+    let spelling = match value {
+        Value::Bytes(spelling) => String::from_utf8_lossy(spelling.as_slice()),
+        Value::Int(_) | Value::Bool(_) if keeps_text => value.to_string().into(),
+        _ => return Ok(untyped(value, stored)),
+    };
+    if keeps_text {
+        return Ok(Some(Value::from(&*spelling)));
     }
+    if let (Some(Value::Decimal(_)), Ok(decimal)) = (stored, spelling.parse()) {
+        return Ok(Some(Value::Decimal(decimal)));
+    }
+    let number = number_from_json(&spelling).map_err(invalid)?;
+    if text.is_some() && number.to_string() != spelling {
+        return Err(invalid(format!(
+            "`{spelling}` would replace a text by the number {number}: choose with `--type text` or `--type {}`",
+            number.type_name()
+        )));
+    }
+    Ok(Some(untyped(&number, stored).unwrap_or(number)))
+}
+
+/// Whether a text looks like a boolean or a number, such as `1.10`, `007` or `+4930`.
+fn looks_like_scalar(text: &str) -> bool {
+    let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
+    text.parse::<bool>().is_ok() || has_digit && text.parse::<f64>().is_ok()
 }
 
 /// A number that equals the stored decimal keeps its zeros.

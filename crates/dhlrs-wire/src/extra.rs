@@ -69,7 +69,8 @@ pub enum Extra {
     /// and the rules for lists do not apply.
     Literal,
     /// The writer has stated no types, as on a command line. A single value that replaces a decimal, a time or bytes
-    /// keeps that type, if it can. A decimal in a plain edit stands for a float anywhere else.
+    /// keeps that type, if it can. So does a number or a boolean over a text that looks like one. In a plain edit, bytes
+    /// are the spelling of a number.
     Untyped,
 }
 

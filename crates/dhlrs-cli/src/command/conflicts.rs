@@ -21,8 +21,8 @@ pub struct AddArgs {
     /// The amount to add: an integer or a decimal, e.g. 1, -3, 1.5
     #[arg(value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_amount)]
     pub amount: Value,
-    /// Prints the sum instead of the revision
-    #[arg(long)]
+    /// Has no effect: the command always prints the sum
+    #[arg(long, hide = true)]
     pub sum: bool,
     /// Records a reason with the change; `dhlrs log` shows it
     #[arg(long, value_name = "TEXT")]
@@ -50,7 +50,7 @@ pub struct AppendArgs {
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
-    /// Keeps the last line break of a VALUE from stdin
+    /// Keeps the line break of a single line from stdin; several lines always keep theirs
     #[arg(long)]
     pub keep_newline: bool,
     /// Creates a missing bag as a list, not as an object; refuses a bag that is no list

@@ -431,8 +431,8 @@ Examples:
   dhlrs completions bash";
 
 pub(super) const ADD: &str = "\
-`dhlrs set` resets a counter. Increments from other replicas that had not arrived before the reset
-are added to the new value when they arrive.
+The command prints the sum. `dhlrs set` resets a counter. Increments from other replicas that had
+not arrived before the reset are added to the new value when they arrive.
 
 Examples:
   dhlrs add '//field/visits' 1

@@ -23,7 +23,8 @@ pub struct SetArgs {
     pub target: Option<PathTarget>,
     /// The value: parsed as JSON if it is a scalar or a flat list, otherwise stored as a string; - reads it from stdin
     ///
-    /// JSON scalars are null, true, false, numbers, and strings in double quotes.
+    /// JSON scalars are null, true, false, numbers, and strings in double quotes. Without --type, a stored decimal stays a
+    /// decimal, and a stored string that looks like a number or a boolean stays a string.
     #[arg(
         value_name = "VALUE",
         required_unless_present = "stdin",
@@ -62,7 +63,7 @@ pub struct SetArgs {
     /// If an ancestor of ADDRESS holds a value, replaces that value with a bag instead of refusing the write
     #[arg(long)]
     pub overwrite: bool,
-    /// Keeps the last line break of a VALUE from stdin
+    /// Keeps the line break of a single line from stdin; several lines always keep theirs
     #[arg(long, conflicts_with = "stdin")]
     pub keep_newline: bool,
     /// In a replicated store: writes the value even if the replica already has the same value

@@ -91,7 +91,8 @@ async fn print(
             )
             .hint("`dhlrs attrs ADDRESS` lists the existing attributes"));
         }
-        Some(text) if !json => out.line(&text)?,
+        // A stored file already ends its last line.
+        Some(text) if !json => out.line(text.strip_suffix('\n').unwrap_or(&text))?,
         None if !json => {
             let mut bag = plain_bag(&mut *out, &top);
             while let Some(row) = rows.next().await? {

@@ -2,7 +2,7 @@
 
 use dhlrs::files::ColumnType;
 use dhlrs_bag::formats::{JsonToken, JsonTokens, number_from_json};
-use dhlrs_bag::{LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
+use dhlrs_bag::{Bytes, LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
 use dhlrs_json::document::Document;
 
 use crate::error::{Failure, FailureKind};
@@ -90,22 +90,18 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     Err(bad(text, format!("is not of type {}", wanted.name())).hint(hint))
 }
 
-/// Like [`parse`], for a write that is [untyped](is_untyped). A float is sent as a decimal, with the digits that were typed.
+/// Like [`parse`], for a write that is [untyped](is_untyped). A number that may print differently is sent as its spelling.
 pub(crate) fn for_set(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     Ok(match parse(text, wanted)? {
-        // A decimal has no negative zero.
-        Value::Float(number)
-            if wanted.is_none()
-                && number != 0.0
-                && let Ok(decimal) = text.parse() =>
-        {
-            Value::Decimal(decimal)
+        // Of the integers, only `-0` has a second spelling.
+        Value::Float(_) | Value::Int(0) if wanted.is_none() && text != "0" => {
+            Value::Bytes(Bytes::new(text.trim().as_bytes()))
         }
         value => value,
     })
 }
 
-/// Whether a value keeps the type of a stored decimal, time or bytes, which the program prints as text.
+/// Whether a value keeps the type of the stored one, which the output of the program does not show.
 pub(crate) fn is_untyped(wanted: Option<ValueType>) -> bool {
     matches!(wanted, None | Some(ValueType::Json))
 }
@@ -139,7 +135,9 @@ pub(crate) fn surprise(text: &str) -> Option<String> {
             return Some(
                 bad(
                     &typed,
-                    format!("is stored as the number {number}, unless it replaces a decimal"),
+                    format!(
+                        "is stored as the number {number}, unless it replaces a decimal or a text"
+                    ),
                 )
                 .to_string(),
             );

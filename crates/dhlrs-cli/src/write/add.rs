@@ -3,6 +3,7 @@
 use dhlrs::{Error, RefusalKind};
 use dhlrs_bag::formats::{ReadLimits, value_to_json};
 use dhlrs_bag::{Bag, Content, Value};
+use dhlrs_json::sum_member;
 use dhlrs_wire::RefusalCause;
 
 use crate::client::Client;
@@ -32,25 +33,13 @@ pub(crate) async fn add(
     }
     let add = add.timeout(client.timeout());
     let address = client.address(&args.target).to_string();
-    if !args.sum {
-        return outcome::print(
-            &address,
-            &add.outcome().await.map_err(not_added)?,
-            json,
-            out,
-        );
-    }
     let (sum, done) = add.sum_and_outcome().await.map_err(not_added)?;
-    out.line(&match sum {
-        sum if json => outcome::line(
-            &address,
-            &done,
-            &format!(r#","value":{}"#, value_to_json(&sum)),
-            json,
-        ),
-        Value::Decimal(sum) => sum.to_string(),
-        sum => value_to_json(&sum),
-    })?;
+    match sum {
+        _ if json => out.line(&outcome::line(&address, &done, &sum_member(&done), json))?,
+        Some(Value::Decimal(sum)) => out.line(&sum.to_string())?,
+        Some(sum) => out.line(&value_to_json(&sum))?,
+        None => {}
+    }
     remark_all(&done.notes, json);
     Ok(Exit::Done)
 }
@@ -113,7 +102,7 @@ pub(crate) async fn append(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let text = match args.value.as_str() {
-        "-" => set::stdin(args.value_type, args.keep_newline, json).await?,
+        "-" => set::stdin(args.value_type, args.keep_newline).await?,
         _ => args.value.clone(),
     };
     let store = client.store(&args.target.store);

@@ -82,7 +82,7 @@ pub(crate) async fn set(
     };
     let text = match text.as_str() {
         "-" => tokio::select! {
-            text = stdin(args.value_type, args.keep_newline, json) => text?,
+            text = stdin(args.value_type, args.keep_newline) => text?,
             Ok(()) = tokio::signal::ctrl_c(), if args.keep_alive => return Ok(Exit::Interrupted),
         },
         _ => text,
@@ -235,11 +235,11 @@ pub(crate) fn remark_replaced(bag: &str, json: bool) {
     );
 }
 
-/// Reads all of standard input. Unless `keeps_newline` is set, it drops the last line break, which `echo` adds.
+/// Reads all of standard input. A text of several lines is a file, and stays whole. Other input loses the line
+/// break that `echo` adds, unless `keeps_newline` is set.
 pub(crate) async fn stdin(
     value_type: Option<literal::ValueType>,
     keeps_newline: bool,
-    json: bool,
 ) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     tokio::io::stdin()
@@ -266,24 +266,12 @@ pub(crate) async fn stdin(
             .hint("store bytes as base64: base64 -w0 FILE | dhlrs set ADDRESS - --type bytes")
             .caused_by(cause)
     })?;
-    if text.ends_with('\n') && !keeps_newline {
-        text.pop();
-        if text.ends_with('\r') {
-            text.pop();
-        }
-        let is_text = value_type.map_or_else(
-            || !text.trim_start().starts_with(['[', '{']),
-            |given| given == literal::ValueType::Text,
-        );
-        // Several lines are a file, not the output of `echo`.
-        if is_text && text.contains('\n') {
-            remark(
-                "newline_dropped",
-                "the last line break of standard input is not stored",
-                "--keep-newline stores it",
-                json,
-            );
-        }
+    let is_text = value_type.is_none_or(|given| given == literal::ValueType::Text);
+    if let Some(rest) = text.strip_suffix('\n')
+        && !keeps_newline
+        && !(is_text && rest.contains('\n'))
+    {
+        text.truncate(rest.strip_suffix('\r').unwrap_or(rest).len());
     }
     Ok(text)
 }

@@ -1,4 +1,4 @@
-//! The program prints decimals, times and bytes as text, and keeps their types when it gets such a text back.
+//! The output of the program does not show the type of a value, so `set` keeps the stored type if the new value fits it.
 
 use dhlrs_process_testkit::PATIENCE;
 
@@ -7,7 +7,7 @@ use crate::client::Outcome;
 use crate::store::{Site, Store};
 
 #[tokio::test]
-async fn a_value_without_a_type_keeps_that_of_a_decimal_a_time_or_bytes() {
+async fn a_value_without_a_type_keeps_the_stored_type() {
     let site = Box::pin(Site::start(Case::plain(Store::Owned)))
         .await
         .unwrap();
@@ -40,6 +40,16 @@ async fn a_value_without_a_type_keeps_that_of_a_decimal_a_time_or_bytes() {
             &format!("timestamp {later}"),
         ),
         ("AAEC --type=bytes", "aGk=", "bytes aGk="),
+        ("12.50 --type=decimal", "0.00", "decimal 0.00"),
+        ("2.9 --type=text", "2.10", "text 2.10"),
+        ("01234 --type=text", "99999", "text 99999"),
+        ("7 --type=text", "1e5", "text 1e5"),
+        ("true --type=text", "false", "text false"),
+        ("7 --type=text", "8 --type=int", "int 8"),
+        ("7 --type=text", "null", "null null"),
+        ("none", "2.5", "float 2.5"),
+        ("none", "true", "bool true"),
+        ("12.5", "-0", "int 0"),
         ("12.5", "13.10", "float 13.1"),
         ("12.5", "13", "int 13"),
         ("12.5", r#"{"$dec":"1.0"} --type=json"#, "decimal 1.0"),

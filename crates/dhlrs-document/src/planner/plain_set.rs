@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::{Bag, Content, Edit, GuardedEdit, Value, marks};
 
+use crate::error::PlanError;
 use crate::files;
 use crate::scalars::{stored_scalar, untyped_plain};
 
@@ -47,18 +48,19 @@ pub(super) fn replace_file(tree: &Bag, step: &mut Cow<'_, GuardedEdit>) {
 }
 
 /// Gives the value of a plain `set` the type of the stored value or attribute.
-pub(super) fn keep_type(tree: &Bag, step: &mut Cow<'_, GuardedEdit>) {
+pub(super) fn keep_type(tree: &Bag, step: &mut Cow<'_, GuardedEdit>) -> Result<(), PlanError> {
     let Edit::Set {
         path,
         content: Some(Content::Value(value)),
         ..
     } = &step.edit
     else {
-        return;
+        return Ok(());
     };
-    if let Some(value) = untyped_plain(value, stored_scalar(tree, path))
+    if let Some(value) = untyped_plain(value, stored_scalar(tree, path))?
         && let Edit::Set { content, .. } = &mut step.to_mut().edit
     {
         *content = Some(Content::Value(value));
     }
+    Ok(())
 }

@@ -503,11 +503,12 @@ impl WriteBuilder {
         let shared = self.envelope.handle.shared.clone();
         let (sum, outcome) = self.sum_and_outcome().await?;
         shared.notes.log(&outcome.notes);
-        Ok(sum)
+        sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())
     }
 
+    /// A replica that has saved the write as a draft returns no sum.
     #[doc(hidden)]
-    pub async fn sum_and_outcome(mut self) -> Result<(Value, WriteOutcome), Error> {
+    pub async fn sum_and_outcome(mut self) -> Result<(Option<Value>, WriteOutcome), Error> {
         let edits = self.edits?;
         if !self.atomic || Extra::adds(&self.envelope.write.extras).next().is_none() {
             let message =
@@ -526,7 +527,6 @@ impl WriteBuilder {
             .receipt
             .as_deref()
             .and_then(dhlrs_json::sum_from_json);
-        let sum = sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())?;
         Ok((sum, written))
     }
 

@@ -109,7 +109,7 @@ impl Judged {
         } else {
             head.revision
         });
-        let keyed = keyed.map(|keyed| keyed.applied(head, subject.as_ref(), revision));
+        let keyed = keyed.map(|keyed| keyed.applied(head, subject.as_ref(), is_drafted, revision));
         let has_events = matches!(decided, Decided::Events { .. });
         let mut outcome = WriteOutcome::at(revision);
         outcome.changed = (!is_drafted).then_some(is_stored || has_events || !deadlines.is_empty());

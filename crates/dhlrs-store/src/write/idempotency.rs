@@ -71,6 +71,7 @@ impl<'a> Keyed<'a> {
         self,
         head: &Head,
         subject: Option<&Path<'_>>,
+        is_drafted: bool,
         revision: Revision,
     ) -> StoredKey {
         let Once {
@@ -81,6 +82,8 @@ impl<'a> Keyed<'a> {
         let receipt = match receipt {
             Receipt::Nothing => None,
             Receipt::Label => subject.and_then(|item| Some(item.last()?.label()?.to_owned())),
+            // The tree lacks the adds of drafts.
+            Receipt::Sum if is_drafted => None,
             Receipt::Sum => subject.and_then(|sum| head.bag.node(sum)?.value().map(value_to_json)),
         };
         let write = KeyedWrite {
