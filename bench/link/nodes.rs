@@ -137,7 +137,7 @@ pub(crate) fn message_bytes(value: &str) -> (usize, usize) {
         timeout_ms: 5_000,
         principal: None,
         senders: Vec::new(),
-        numbered_scopes: Vec::new(),
+        scopes: Vec::new(),
         request: Request::Write(Box::new(intent)),
     }));
     let mut written = WriteOutcome::at(Revision {

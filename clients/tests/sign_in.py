@@ -131,7 +131,7 @@ class Tokens(Case):
         for sub in subjects:
             with dhlrs.connect(self.node.url, token=token(sub=sub)) as connection:
                 connection.store("main").set(["users", str(sub), "n"], 1)
-            for path in ["users", "users/*", "users/bo/diary", "users/%23parent", "users/%230"]:
+            for path in ["users", "users/*", "users/bo/diary", "users.%23parent", "users.%230"]:
                 for method in ("GET", "PUT"):
                     self.assertEqual(self.send(token(sub=sub), method, path).status_code, 403, sub)
         expected = {"bo": {"diary": "private"}} | {str(sub): {"n": 1} for sub in subjects}

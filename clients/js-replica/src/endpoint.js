@@ -2,7 +2,7 @@
 
 import { DhlrsError } from "./client/errors.js";
 import { outcomeUnknown } from "./client/http.js";
-import { isPattern } from "./client/paths.js";
+import { isPattern, pathOfSegments } from "./client/paths.js";
 import { Turns } from "./turns.js";
 
 /** @import { Request } from "./client/http.js" */
@@ -158,16 +158,16 @@ function changedItems(before, now) {
 
 /** @type {(url: string, request: Request) => Call} */
 function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
-  const [, , route, , encoded = ""] = url.split("/");
+  const [, , route, , ...segments] = url.split("/");
   const { ttl, expire, lock, attachment, ...options } = query;
   if (ttl ?? expire ?? lock) throw new DhlrsError("invalid", "a replicated store does not support expiry or locks");
-  const [path, flag] = [decodeURIComponent(encoded), FLAGS.find((name) => options[name])];
+  const [path, flag] = [pathOfSegments(segments.join("/")), FLAGS.find((name) => options[name])];
   let op = flag ?? (route === "transactions" ? "transaction" : OPS[method]);
   if (attachment) op = method === "GET" ? "fetch" : "attach";
   if (op === "get" && options.limit !== undefined) op = "query";
   if (op === "get" && isPattern(path)) op = "matches";
   const given = Object.entries(options).filter(([name, value]) => name !== flag && value !== null);
-  const call = { ...Object.fromEntries(given), op, path };
+  const call = { ...Object.fromEntries(given), op, path, labels: segments.length > 1 || undefined };
   if (method === "GET") return call;
   const condition = headers["If-None-Match"] ? "missing" : headers["If-Match"]?.replace(/^\*$/, "present").replaceAll('"', "");
   // For the engine, `at` is the time of a read.

@@ -6,7 +6,7 @@ import { durationOf, withQuery } from "./http.js";
 import { Claim, delayRelease } from "./lock.js";
 import { checkSlashes, checkedChange, refuseCallback, refuseQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
-import { isPattern, namesAttributes, pathOf, segmentOf } from "./paths.js";
+import { isPattern, namesAttributes, optionOf, pathOf, pathOfSegments, segmentsOf } from "./paths.js";
 import { Caller } from "./present-user.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
@@ -319,7 +319,7 @@ export class DocumentStore {
    * @returns {Promise<Written & { label: string, path: string }>}
    */
   async move(item, { to, at, before, after, ...options } = {}) {
-    const query = { move: true, to: to && pathOf(to), at, before, after };
+    const query = { move: true, to: to && optionOf(to), at, before, after };
     return this._write(this._url(item), { method: "POST", query }, options, { op: "move", to });
   }
 
@@ -531,7 +531,7 @@ export class DocumentStore {
   _url(path) {
     const text = pathOf(path);
     checkSlashes(text, "bad_address");
-    return text === "" ? this.#tree : `${this.#tree}/${segmentOf(text)}`;
+    return text === "" ? this.#tree : `${this.#tree}/${segmentsOf(path)}`;
   }
 
   /**
@@ -542,8 +542,7 @@ export class DocumentStore {
    * @param {Pick<Target, "op" | "to">} [target] For an add, a move or a removal.
    */
   async _write(url, request, options, target) {
-    const segment = url.slice(this.#tree.length + 1);
-    const path = segment.includes("%") ? decodeURIComponent(segment) : segment;
+    const path = pathOfSegments(url.slice(this.#tree.length + 1));
     return writtenOf(await this.#send(url, withOptions(request, options), [{ path, if: options?.if, ...target }]));
   }
 
@@ -605,9 +604,9 @@ export class DocumentStore {
     const options = isQuery ? optionsOf(query) : { whole: true };
     return {
       isQuery,
-      events: (signal) => this.#streams.events(withQuery(this._url(pattern), options), { signal, onConnection }),
+      events: (signal) => this.#streams.events(withQuery(this._url(path), options), { signal, onConnection }),
       value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, { ...query, pattern }) : decode(this.#nodes.parse(data))),
-      read: (signal) => (isQuery ? this.query(pattern, { ...query, signal }) : this.get(pattern, { signal })),
+      read: (signal) => (isQuery ? this.query(pattern, { ...query, signal }) : this.get(path, { signal })),
     };
   }
 }

@@ -69,6 +69,22 @@ export function segmentOf(text) {
   return PLAIN.test(text) ? text : encodeURIComponent(text);
 }
 
+/**
+ * A path below the URL of its store. A list has one segment for each label, so that it has only one reading.
+ *
+ * @type {(path: Path) => string}
+ */
+export const segmentsOf = (path) => (Array.isArray(path) ? Array.from(path, (label) => segmentOf(pathOf([label]))).join("/") : segmentOf(pathOf(path)));
+
+/** @type {(segments: string) => string} The inverse of `segmentsOf`, as a string. */
+export const pathOfSegments = (segments) => decodeURIComponent(segments.replaceAll("/", "."));
+
+/** @type {(path: Path) => string | string[]} A path in a step of a transaction. */
+export const jsonOf = (path) => (pathOf(path) && typeof path !== "string" ? path.map(String) : pathOf(path));
+
+/** @type {(path: Path) => string} A path in an option of a URL. */
+export const optionOf = (path) => (typeof path !== "string" && path.length > 1 ? JSON.stringify(jsonOf(path)) : pathOf(path));
+
 /** @param {Path} path */
 export const isPattern = (path) => pathOf(path).includes("*") && pathOf(path).replace(/\\./gs, "").includes("*");
 

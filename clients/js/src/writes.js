@@ -3,7 +3,7 @@
 import { formatDocument } from "./documents.js";
 import { durationOf } from "./http.js";
 import { checkSlashes } from "./mistakes.js";
-import { pathOf } from "./paths.js";
+import { jsonOf, pathOf } from "./paths.js";
 import { warnOfNotes } from "./warnings.js";
 
 /** @import { Request } from "./http.js" */
@@ -44,7 +44,7 @@ import { warnOfNotes } from "./warnings.js";
 /** @type {(step: Step) => string} A step of a transaction as JSON. */
 export function formatStep({ path, to, value, ...rest }) {
   checkSlashes(pathOf(path), "bad_input");
-  const json = JSON.stringify({ ...rest, path: pathOf(path), to: to && pathOf(to) });
+  const json = JSON.stringify({ ...rest, path: jsonOf(path), to: to && jsonOf(to) });
   return value === undefined ? json : `${json.slice(0, -1)},"value":${formatDocument(value)}}`;
 }
 

@@ -4,31 +4,36 @@ import { createReadStream } from "node:fs";
 import { after, before, test } from "node:test";
 
 import { connect } from "../src/index.js";
-import { TestNode, mockServer, warningsOf } from "./node.js";
+import { TestNode, mockServer } from "./node.js";
 
 const node = new TestNode();
 let store;
 before(async () => (store = connect((await node.start()).url).store("main")));
 after(() => node.stop());
 
-test("a likely mistake that succeeds gets one warning", async (t) => {
-  const warnings = warningsOf(t);
+test("a call that is known to be wrong throws, and writes nothing", async () => {
   const file = createReadStream(new URL(import.meta.url));
   await once(file.destroy(), "close");
-  for (const [call, remedy] of [
+  await store.set("tags", ["a"]);
+  for (const [call, message] of [
     [() => store.update("tags", (tags) => tags.push("b")), /push.*\[\.\.\.list, item\]/],
     [() => store.follow("tags", () => {}), /callback.*for await.*follow/],
     [() => store.watch("tags", () => {}), /callback.*for await.*watch/],
-    [() => store.get("tags", { where: "done" }), /ignore `where`.*query/],
-    [() => store.set("scan", file), /attach/],
+    [() => store.get("tags", { where: "done" }), /no `where`.*query/],
+    [() => store.set("tags", file), /attach/],
   ]) {
-    for (const count of [1, 0]) {
-      await store.update("tags", () => ["a"]);
-      await call();
-      assert.equal(warnings.length, count, String(call));
-      if (count > 0) assert.match(warnings.pop(), remedy);
-    }
+    await assert.rejects(async () => call(), { name: "TypeError", message });
   }
+  assert.deepEqual(await store.get("tags"), ["a"]);
+});
+
+test("a list of labels is exact where its dotted text has a second reading", async () => {
+  await store.set("sites", { "a.b": 1, todo: [{ n: 1 }] });
+  await assert.rejects(store.get("sites.a.b"), { kind: "invalid" });
+  assert.equal(await store.get(["sites", "a", "b"]), undefined);
+  await store.move("sites.todo.0", { to: ["sites", "a", "b"] });
+  await store.transaction([{ op: "set", path: ["sites", "x@y", 1], value: 2 }]);
+  assert.deepEqual(await store.get("sites"), { "a.b": 1, todo: [], a: { b: [{ n: 1 }] }, "x@y": { 1: 2 } });
 });
 
 test("a refused mistake has its remedy", async () => {

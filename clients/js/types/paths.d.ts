@@ -39,6 +39,18 @@ export const stepsOf: (path: string) => string[];
 /** @type {(path: string) => string} A text of the same length, in which each special character is syntax. */
 export const syntaxOf: (path: string) => string;
 export function namesAttributes(path: Path): boolean;
+/**
+ * A path below the URL of its store. A list has one segment for each label, so that it has only one reading.
+ *
+ * @type {(path: Path) => string}
+ */
+export const segmentsOf: (path: Path) => string;
+/** @type {(segments: string) => string} The inverse of `segmentsOf`, as a string. */
+export const pathOfSegments: (segments: string) => string;
+/** @type {(path: Path) => string | string[]} A path in a step of a transaction. */
+export const jsonOf: (path: Path) => string | string[];
+/** @type {(path: Path) => string} A path in an option of a URL. */
+export const optionOf: (path: Path) => string;
 export function isPattern(path: Path): boolean;
 /**
  * A string in command-line syntax, or labels without escapes.

@@ -59,6 +59,22 @@ class Mistakes(NodeCase):
                 mistake()
         self.store.set(["rooms/r1"], 1)
 
+    def test_an_update_does_not_replace_a_record_by_a_scalar(self):
+        self.store.set("desk", {"seats": 2})
+        for mistake in (lambda desk: desk.pop("seats"), lambda desk: desk.clear()):
+            with self.assertRaisesRegex(TypeError, "return the changed value"):
+                self.store.update("desk", mistake)
+        self.assertEqual(self.store.get("desk"), {"seats": 2})
+
+    def test_labels_are_exact_where_their_dotted_text_has_a_second_reading(self):
+        self.store.set("sites", {"a.b": 1, "todo": [{"n": 1}]})
+        with self.assertRaisesRegex(dhlrs.Error, "two readings"):
+            self.store.get("sites.a.b")
+        self.store.move("sites.todo.0", ["sites", "a", "b"])
+        self.store.transaction([dhlrs.Step.set(["sites", "x@y", "z"], 2)])
+        sites = {"a.b": 1, "todo": [], "a": {"b": [{"n": 1}]}, "x@y": {"z": 2}}
+        self.assertEqual(self.store.get("sites"), sites)
+
     def test_a_file_as_a_value_gets_the_hint_of_attach(self):
         for file in (io.BytesIO(), Path("plan.pdf")):
             with self.assertRaisesRegex(TypeError, "use `attach"):

@@ -3,6 +3,7 @@
 
 use std::{fmt, marker::PhantomData, str::FromStr};
 
+use dhlrs_path::{Dotted, ParsePathError, Path};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{self, SeqAccess, Visitor},
@@ -57,16 +58,43 @@ impl<T: fmt::Display> Serialize for Via<&T> {
     }
 }
 
+/// A path with its [`Dotted`] mark.
+struct Marked(Path<'static>);
+
+impl FromStr for Marked {
+    type Err = ParsePathError;
+
+    fn from_str(text: &str) -> Result<Self, ParsePathError> {
+        Path::from_marked(text).map(Self)
+    }
+}
+
 pub(crate) mod path {
-    use super::{Deserializer, Serializer, parsed};
-    use dhlrs_path::Path;
+    use super::{Deserializer, Dotted, Marked, Path, Serializer, parsed};
 
     pub(crate) fn serialize<S: Serializer>(path: &Path<'static>, s: S) -> Result<S::Ok, S::Error> {
-        s.serialize_str(path.as_str())
+        s.serialize_str(&path.to_marked())
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(d: D) -> Result<Path<'static>, D::Error> {
-        parsed(d)
+        parsed(d).map(|Marked(path)| path)
+    }
+}
+
+pub(crate) mod optional_path {
+    use super::{Deserializer, Dotted, Marked, Path, Serialize, Serializer, optional_text};
+
+    pub(crate) fn serialize<S: Serializer>(
+        path: &Option<Path<'static>>,
+        s: S,
+    ) -> Result<S::Ok, S::Error> {
+        path.as_ref().map(Path::to_marked).serialize(s)
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        d: D,
+    ) -> Result<Option<Path<'static>>, D::Error> {
+        Ok(optional_text::deserialize(d)?.map(|Marked(path)| path))
     }
 }
 
@@ -86,8 +114,6 @@ pub(crate) mod optional_text {
         Ok(Option::<Via<T>>::deserialize(d)?.map(|via| via.0))
     }
 }
-
-pub(crate) use optional_text as optional_path;
 
 // Deserializes a string. A string longer than `BYTES_MAX` is rejected before it is copied.
 struct TextVisitor<const BYTES_MAX: usize>;

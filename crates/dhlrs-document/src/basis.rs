@@ -140,8 +140,11 @@ impl StoredCopy {
             edits = vec![Edit::document(around, Action::Update(document))];
         }
         let outer = |path: &Path<'_>| {
-            self.path
-                .join(&path.tail(path.depth() - self.inner.depth()))
+            match path.depth() - self.inner.depth() {
+                // A joined path would lose the mark of dotted text.
+                0 if self.path.is_dotted() => Ok(self.path.without_query().into_owned()),
+                below => self.path.join(&path.tail(below)),
+            }
         };
         for edit in &mut edits {
             *edit.path_mut() = outer(edit.path())?;

@@ -29,6 +29,8 @@ pub struct Context<'a> {
     pub is_drafted: &'a dyn Fn(&Path<'_>) -> bool,
     /// Whether a `$file` can attach a file that the replaced content lacks.
     pub has_file: &'a dyn Fn(BlobId) -> bool,
+    /// The scopes that admit the writer. A refusal must not reveal a label outside them.
+    pub scopes: &'a [Path<'static>],
 }
 
 impl Default for Context<'_> {
@@ -44,6 +46,7 @@ impl Default for Context<'_> {
             has_ttl: None,
             is_drafted: &|_| false,
             has_file: &|_| false,
+            scopes: &[],
         }
     }
 }

@@ -34,6 +34,7 @@ mod content;
 mod context;
 mod difference;
 mod digest;
+mod dotted;
 mod error;
 mod files;
 mod import;
@@ -51,6 +52,7 @@ mod seen;
 pub use basis::{Basis, StoredCopy};
 pub use context::Context;
 pub use difference::changed_attributes;
+pub use dotted::check_dotted;
 pub use error::{PlanError, PlanErrorKind};
 pub use files::{attached_hashes, blob_of};
 pub use import::{

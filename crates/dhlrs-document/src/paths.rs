@@ -4,6 +4,7 @@ use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Bag, BagNode, Branch, Value};
 use dhlrs_path::{Path, Step};
 
+use crate::dotted::check_dotted;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::files;
 use crate::planter::Style;
@@ -40,6 +41,7 @@ pub(crate) fn follow(
     given: &Path<'static>,
     reach: Reach,
 ) -> Result<Place, PlanError> {
+    check_dotted(tree, given, style.context.scopes, reach != Reach::Existing)?;
     let mut place = Place::default();
     let mut bag = tree.root();
     for (depth, step) in given.steps().enumerate() {

@@ -88,8 +88,8 @@ struct NewRequest {
     is_of_admin: bool,
     /// The keys on the route so far that need a grant, if the store has a root key.
     senders: Vec<PublicKey>,
-    /// See [`RequestMessage::numbered_scopes`](dhlrs_wire::RequestMessage::numbered_scopes).
-    numbered_scopes: Vec<dhlrs_path::Path<'static>>,
+    /// See [`RequestMessage::scopes`](dhlrs_wire::RequestMessage::scopes).
+    scopes: Vec<dhlrs_path::Path<'static>>,
     /// Number of processes that the request may still pass through.
     hops: u8,
     body: Request,
@@ -173,7 +173,7 @@ impl Router<'_> {
             is_of_neighbour: false,
             is_of_admin: false,
             senders: Vec::new(),
-            numbered_scopes: Vec::new(),
+            scopes: Vec::new(),
             hops: HOPS_MAX,
             body: request,
             timeout_ms,

@@ -1,6 +1,6 @@
 // The form that writes. Each write has a condition, so that it replaces only what its user has seen.
 
-import { formatValue, typeOf } from "./client/index.js";
+import { formatValue, labelsOf, typeOf } from "./client/index.js";
 import { byId, field, h, render } from "./dom.js";
 import { counted, isKind, messageOf, preview, previewOfRow, textOf } from "./format.js";
 import { TYPES, valueOf } from "./input.js";
@@ -132,7 +132,9 @@ export class Editor {
       return undefined;
     }
     const target = accepted ?? (kind === "child" ? { path: childOf(path, name), attribute: "" } : { path, attribute: task.attribute || name, seen });
-    const address = target.attribute === "" ? target.path : `${path}?${target.attribute.replace(/[./#?*~&=\\]/g, "\\$&")}`;
+    // A new path is given as labels, because its text may have a second reading.
+    const node = kind === "child" ? labelsOf(target.path) : target.path;
+    const address = target.attribute === "" ? node : `${path}?${target.attribute.replace(/[./#?*~&=\\]/g, "\\$&")}`;
     // A new attribute must not replace one that the bag node has.
     if (!accepted && kind === "attribute" && name !== "" && partOf(target) !== undefined) return target;
     // A busy bag would change again before each next click, and its user has been warned.

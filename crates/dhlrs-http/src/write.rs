@@ -22,7 +22,7 @@ use dhlrs_wire::{Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 use crate::access::{check_place, files, keys};
 use crate::request::body;
 use crate::request::parameters::Parameters;
-use crate::request::target::{Target, with_encoded_slashes};
+use crate::request::target::{Target, encoded, segments_of, with_encoded_slashes};
 use crate::response::failure::Failure;
 use crate::response::notes::with_notes;
 use crate::response::{with_header, written};
@@ -111,17 +111,27 @@ impl Writer<'_> {
         // A retry has another label than the first attempt.
         let label = outcome.receipt.as_deref().unwrap_or(&label);
         let answer = self.written(StatusCode::CREATED, &outcome, &placed_members(bag, label));
-        Ok(with_header(answer, header::LOCATION, self.location(label)))
+        Ok(with_header(
+            answer,
+            header::LOCATION,
+            self.location(bag, label),
+        ))
     }
 
     /// The location is relative, so that it works behind a proxy with a path prefix.
-    fn location(&self, label: &str) -> String {
-        match with_encoded_slashes(self.request.uri.path())
-            .rsplit('/')
-            .next()
-        {
-            None | Some("") => format!("./{label}"),
-            Some(bag) => format!("./{bag}/{label}"),
+    fn location(&self, bag: &Path<'_>, label: &str) -> String {
+        let url = with_encoded_slashes(self.request.uri.path());
+        let last = url.rsplit('/').next().unwrap_or_default();
+        let store = if last.is_empty() { ".." } else { "." };
+        // Beside a second segment, dotted text would be one label.
+        if self.target.is_one_segment && !bag.labels_only() {
+            format!("{store}/{}.{label}", encoded(bag.as_str()))
+        } else if self.target.is_one_segment && bag.depth() > 1 {
+            format!("{store}/{}/{label}", segments_of(bag))
+        } else if last.is_empty() {
+            format!("./{label}")
+        } else {
+            format!("./{last}/{label}")
         }
     }
 
@@ -164,11 +174,7 @@ impl Writer<'_> {
     ) -> Result<WriteOutcome, Failure> {
         let path = self.target.path()?;
         let written = self.send(self.steps(edits)?, path, receipt).await;
-        let mut outcome = written.map_err(|(_, failure)| failure)?;
-        if self.parameters.flag("typed")? {
-            dhlrs_wire::Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
-        }
-        Ok(outcome)
+        written.map_err(|(_, failure)| failure)
     }
 
     /// Gives the preconditions in the request's headers to the first edit.

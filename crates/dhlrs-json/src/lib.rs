@@ -20,7 +20,6 @@ mod change_log;
 mod conflicts;
 pub mod difference;
 pub mod document;
-mod dots;
 mod duration;
 mod error;
 mod listing;
@@ -48,11 +47,10 @@ pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
 pub use status::{status_value, store_value};
 pub use test_documents::{TestDocuments, TestRecords};
 pub use transaction::{
-    TransactionError, amount_from_json, amount_of_float, parse_save, sum_from_json,
+    TransactionError, amount_from_json, amount_of_float, parse_path, parse_save, sum_from_json,
 };
 
 pub use change_log::{history_bound, logged_change_json};
-pub use dots::dots_note;
 pub use duration::duration;
 pub use outcome::{note_value, notes_member, outcome_json, placed_members, sum_member};
 pub use replicas::{attributed_event_json, moment, moment_or_age};

@@ -6,27 +6,34 @@ use std::fmt;
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, content_from_json};
 use dhlrs_bag::{Content, Edit, GuardedEdit, Label, Position, Precondition, Value};
 use dhlrs_document::{check_edit, position_at};
-use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, RevisionFrom};
+use dhlrs_path::{Dotted, ParsePathError, Path};
+use dhlrs_wire::{Extra, RevisionFrom};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
+use crate::Attachment;
 use crate::document::{Action, Document};
-use crate::{Attachment, dots_note};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object with `op` and `path`")]
 struct Step<'a> {
     op: Op,
-    path: String,
+    path: StepPath,
     #[serde(borrow, default, deserialize_with = "also_null")]
     value: Option<&'a RawValue>,
     #[serde(borrow, default, rename = "if", deserialize_with = "also_null")]
     condition: Option<&'a RawValue>,
-    to: Option<String>,
+    to: Option<StepPath>,
     at: Option<i64>,
     before: Option<String>,
     after: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "a path must be a string, or a list of strings")]
+enum StepPath {
+    Dotted(String),
+    Labels(Vec<String>),
 }
 
 #[derive(Clone, Copy, Deserialize, PartialEq, Eq)]
@@ -107,15 +114,6 @@ impl Steps {
             self.edits.extend(check.into_iter().chain(edits));
         }
     }
-
-    /// Returns the note on the first path that may have split an address at its dots.
-    #[must_use]
-    pub fn dots_note(&self) -> Option<Note> {
-        self.edits.iter().find_map(|step| match &step.edit {
-            Edit::Document { path, action } if action.may_create() => dots_note(path),
-            _ => None,
-        })
-    }
 }
 
 /// Parses the body `{"base":…,"value":…}` of a save.
@@ -164,8 +162,26 @@ pub fn position_of(
     })
 }
 
-fn path_below(base: &Path<'_>, name: &str, text: &str) -> Result<Path<'static>, TransactionError> {
-    let path = Path::parse(text).and_then(|path| base.join(&path));
+/// Parses a path in an argument or an option: dotted text, or a JSON list of several labels.
+pub fn parse_path(text: &str) -> Result<Path<'static>, ParsePathError> {
+    let list = Some(text).filter(|text| text.starts_with('['));
+    match list.and_then(|list| serde_json::from_str::<Vec<String>>(list).ok()) {
+        Some(labels) if labels.len() > 1 => Path::from_labels(labels),
+        _ => Path::parse_dotted(text),
+    }
+}
+
+fn path_below(
+    base: &Path<'_>,
+    name: &str,
+    path: &StepPath,
+) -> Result<Path<'static>, TransactionError> {
+    let path = match path {
+        StepPath::Dotted(text) => {
+            Path::parse(text).and_then(|path| Ok(base.join(&path)?.dotted(true)))
+        }
+        StepPath::Labels(labels) => Path::from_labels(labels).and_then(|path| base.join(&path)),
+    };
     path.map_err(|error| TransactionError(format!("`{name}`: {error}")))
 }
 
@@ -173,7 +189,7 @@ fn path_below(base: &Path<'_>, name: &str, text: &str) -> Result<Path<'static>, 
 fn action_of(step: &Step<'_>, base: &Path<'_>) -> Result<Option<Action>, TransactionError> {
     let to = step
         .to
-        .as_deref()
+        .as_ref()
         .map(|to| path_below(base, "to", to))
         .transpose()?;
     let position = position_of(step.at, step.before.as_deref(), step.after.as_deref())?;

@@ -38,6 +38,7 @@
 extern crate alloc;
 
 mod address;
+mod dotted;
 mod error;
 mod grammar;
 mod limits;
@@ -48,6 +49,7 @@ mod relation;
 mod step;
 
 pub use address::{Address, NodeName, PatternAddress, StoreAddress, StoreName};
+pub use dotted::Dotted;
 pub use error::{ParsePathError, ParsePathErrorKind};
 pub use grammar::{check_label, check_name};
 pub use limits::{DEPTH_MAX, LABEL_BYTES_MAX, NAME_BYTES_MAX, PATH_BYTES_MAX, PATTERN_BYTES_MAX};

@@ -29,6 +29,7 @@ pub struct Path<'a> {
     steps_end: usize,
     depth: usize,
     form: Form,
+    pub(crate) is_dotted: bool,
 }
 
 /// The kinds of step that a path contains. If several variants apply to a path, the last of them is used.
@@ -58,6 +59,7 @@ impl<'a> Path<'a> {
         steps_end: 0,
         depth: 0,
         form: Form::PlainLabels,
+        is_dotted: false,
     };
 
     /// Parses a path in one pass. Canonical input is borrowed without allocating.
@@ -73,6 +75,7 @@ impl<'a> Path<'a> {
                 steps_end: text.len(),
                 depth,
                 form: Form::PlainLabels,
+                is_dotted: false,
             });
         }
         let mut reader = Reader::new(text, PATH_BYTES_MAX, Kind::PathTooLong)?;
@@ -95,6 +98,7 @@ impl<'a> Path<'a> {
             steps_end,
             depth,
             form,
+            is_dotted: false,
         })
     }
 
@@ -113,6 +117,7 @@ impl<'a> Path<'a> {
             steps_end,
             depth,
             form,
+            is_dotted: false,
         }
     }
 
@@ -185,6 +190,12 @@ impl<'a> Path<'a> {
     /// Whether every step is a label, so that the path means the same location in every tree. O(1).
     pub fn labels_only(&self) -> bool {
         self.form != Form::Steps
+    }
+
+    /// Whether a caller has spelled the path as text; see [`Dotted`](crate::Dotted).
+    #[doc(hidden)]
+    pub fn is_dotted(&self) -> bool {
+        self.is_dotted
     }
 
     /// Returns the labels, starting at the root, if every step is a label without escapes. Otherwise returns `None`.
@@ -302,6 +313,7 @@ impl<'a> Path<'a> {
             steps_end,
             depth,
             form,
+            is_dotted: false,
         })
     }
 
@@ -347,6 +359,7 @@ impl<'a> Path<'a> {
         }
         self.steps_end = text.len();
         self.depth += 1;
+        self.is_dotted = false;
         Ok(())
     }
 }
@@ -511,6 +524,7 @@ impl TryFrom<String> for Path<'static> {
             steps_end,
             depth,
             form,
+            is_dotted: false,
         })
     }
 }

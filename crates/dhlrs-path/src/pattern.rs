@@ -2,10 +2,13 @@
 
 use alloc::borrow::{Cow, ToOwned};
 use alloc::string::String;
+use core::cmp::Ordering;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::iter::FusedIterator;
 use core::str::FromStr;
 
+use crate::dotted::Dotted;
 use crate::error::{ParsePathError, ParsePathErrorKind as Kind};
 use crate::grammar::{Reader, spells};
 use crate::limits::PATTERN_BYTES_MAX;
@@ -19,11 +22,12 @@ use crate::step::{Step, StepTexts};
 ///
 /// Patterns are stored in canonical form: in a sequence of wildcards, every `*` comes first and a single `**` last.
 /// Patterns that differ only in that order are equal.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone)]
 pub struct Pattern {
     // Invariant: valid and canonical, as in a `Path`.
     text: String,
     steps_end: usize,
+    pub(crate) is_dotted: bool,
 }
 
 impl Pattern {
@@ -65,6 +69,7 @@ impl Pattern {
         Ok(Self {
             text: reader.finish()?.into_owned(),
             steps_end,
+            is_dotted: false,
         })
     }
 
@@ -113,7 +118,7 @@ impl Pattern {
     pub fn without_query(&self) -> Self {
         Self {
             text: self.steps_text().to_owned(),
-            steps_end: self.steps_end,
+            ..*self
         }
     }
 
@@ -160,7 +165,9 @@ impl Pattern {
             }
             end += usize::from(end > 0) + text.len();
         }
-        Path::trusted(Cow::Borrowed(&self.text[..end]))
+        let mut prefix = Path::trusted(Cow::Borrowed(&self.text[..end]));
+        prefix.is_dotted = self.is_dotted;
+        prefix
     }
 
     /// Returns the pattern as a path with its query, if it has no wildcard.
@@ -295,7 +302,33 @@ impl TryFrom<&Path<'_>> for Pattern {
     type Error = ParsePathError;
 
     fn try_from(path: &Path<'_>) -> Result<Self, ParsePathError> {
-        Self::parse(path.as_str())
+        Ok(Self::parse(path.as_str())?.dotted(path.is_dotted))
+    }
+}
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Pattern {}
+
+impl PartialOrd for Pattern {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Pattern {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.text.cmp(&other.text)
+    }
+}
+
+impl Hash for Pattern {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
     }
 }
 

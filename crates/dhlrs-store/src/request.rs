@@ -32,8 +32,8 @@ pub struct Caller {
     pub is_neighbour: bool,
     /// Whether the caller is an admin of the node.
     pub is_here: bool,
-    /// The caller's scopes that admit the request and contain a number. Such a number is a label, never a position.
-    pub numbered_scopes: Vec<Path<'static>>,
+    /// The caller's scopes that admit the request; see [`for_store`](dhlrs_wire::access::AccessScope::for_store).
+    pub scopes: Vec<Path<'static>>,
 }
 
 impl Caller {
@@ -45,14 +45,14 @@ impl Caller {
             neighbour: None,
             is_neighbour: false,
             is_here: true,
-            numbered_scopes: Vec::new(),
+            scopes: Vec::new(),
         }
     }
 
     /// Refuses a read if one of the caller's scopes would select a list item by its position. The root of `tree` is at
     /// the path `base` of the store.
     pub(crate) fn check_read(&self, tree: &Tree, base: &Path<'_>) -> Result<(), Refusal> {
-        let mut scopes = self.numbered_scopes.iter();
+        let mut scopes = self.scopes.iter();
         let has_position = |scope: &&Path<'_>| {
             let rest = scope.strip_prefix(base);
             rest.is_some_and(|rest| {
@@ -69,7 +69,7 @@ impl Caller {
     /// Like [`check_read`](Self::check_read), for a write. The kind of the refusal is not `Denied`, because a sender takes
     /// that kind to mean that the write has used no session counter.
     pub(crate) fn check_write(&self, tree: &Tree, intent: &Intent) -> Result<(), Refusal> {
-        let scopes = self.numbered_scopes.iter();
+        let scopes = self.scopes.iter();
         let scopes = scopes.filter(|scope| marks::list_along(tree, scope).is_some());
         let scopes = BTreeSet::from_iter(scopes.map(Path::as_str));
         // The other writes of the same request may have other scopes.

@@ -7,7 +7,6 @@ pub(crate) mod expiry;
 pub(crate) mod guard;
 pub(crate) mod idempotency;
 pub(crate) mod intent;
-mod notes;
 pub(crate) mod order;
 pub(crate) mod planning;
 pub(crate) mod sessions;

@@ -10,8 +10,8 @@ use dhlrs_bag::{
     Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Op, Snapshot, SubscriberId, Value,
     marks,
 };
-use dhlrs_document::{Context, LabelSeed, plan};
-use dhlrs_path::{Path, Pattern, Query};
+use dhlrs_document::{Context, LabelSeed, check_dotted, plan};
+use dhlrs_path::{Dotted, Path, Pattern, Query};
 use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
 use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Subscription, Triggers};
 use serde::Serialize;
@@ -55,7 +55,7 @@ impl ReactiveTree {
     /// Reads a value, or an attribute with `path?a`. The resolvers along the path run first. `None`: the target is missing.
     /// A bag has no value: read it with [`get_into`](Self::get_into).
     pub fn get(&mut self, path: &str) -> Result<Option<Value>, TreeError> {
-        let (tree, rest) = match self.find(&path.parse()?)? {
+        let (tree, rest) = match self.find(&Path::parse_dotted(path)?)? {
             Found::Missing => return Ok(None),
             Found::Value(value) => return Ok(Some(value)),
             Found::Node(tree, rest) => (tree, rest),
@@ -75,7 +75,7 @@ impl ReactiveTree {
     ///
     /// The resolvers along the path run first. A resolver further below does not run, and shows its cached value.
     pub fn get_into<T: DeserializeOwned>(&mut self, path: &str) -> Result<Option<T>, TreeError> {
-        let path = path.parse()?;
+        let path = Path::parse_dotted(path)?;
         let (tree, rest) = match self.find(&path)? {
             Found::Missing | Found::Value(Value::Null) => return Ok(None),
             Found::Value(value) => {
@@ -96,7 +96,7 @@ impl ReactiveTree {
 
     /// Writes a value, or an attribute with `path?a`. Missing bags are created.
     pub fn set(&mut self, path: &str, content: impl Into<Content>) -> Result<(), TreeError> {
-        let path: Path<'static> = path.parse()?;
+        let path = Path::parse_dotted(path)?;
         self.edit(match content.into() {
             Content::Branch(branch) if path.as_str().is_empty() => Edit::Replace { path, branch },
             content => Edit::set(path, content),
@@ -109,13 +109,13 @@ impl ReactiveTree {
         path: &str,
         value: &T,
     ) -> Result<(), TreeError> {
-        self.edit(Edit::set_from(path.parse()?, value)?)
+        self.edit(Edit::set_from(Path::parse_dotted(path)?, value)?)
     }
 
     /// Removes a bag node and its descendants, or an attribute with `path?a`. A missing target is no error.
     pub fn remove(&mut self, path: &str) -> Result<(), TreeError> {
         self.edit(Edit::Remove {
-            path: path.parse()?,
+            path: Path::parse_dotted(path)?,
         })
     }
 
@@ -184,6 +184,7 @@ impl ReactiveTree {
     }
 
     fn find(&mut self, path: &Path<'_>) -> Result<Found, TreeError> {
+        check_dotted(&self.bag, path, &[], false).map_err(TreeError::refused)?;
         let failed = |error| TreeError::new(TreeErrorKind::Resolver, error);
         let mut trail = Trail::new(self.bag.snapshot(), path);
         while let Some(lazy) = trail

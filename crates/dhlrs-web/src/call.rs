@@ -1,7 +1,7 @@
 //! The calls of an application. Their options and results match `/v2/` of the HTTP API.
 
 use dhlrs_json::document::Settlement;
-use dhlrs_path::Path;
+use dhlrs_path::{Dotted, Path};
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{DraftsRequest, RefusalKind, Reply, Request};
 use serde::Deserialize;
@@ -21,6 +21,8 @@ pub(crate) struct Call {
     store: String,
     /// A path or a pattern.
     pub(crate) path: String,
+    /// Whether the caller has given `path` as a list of labels, so that it has only one reading.
+    labels: bool,
     pub(crate) body: String,
     /// The idempotency key, which only retries of this call share.
     pub(crate) key: String,
@@ -65,8 +67,13 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// Parses the path or the pattern.
+    pub(crate) fn target<T: Dotted>(&self) -> Result<T> {
+        Ok(self.path.parse::<T>()?.dotted(!self.labels))
+    }
+
     pub(crate) fn bag_node(&self) -> Result<Path<'static>> {
-        Some(self.path.parse::<Path<'static>>()?)
+        Some(self.target::<Path<'static>>()?)
             .filter(|path| path.query().is_none())
             .ok_or_else(|| Failure::usage("this call requires a bag node, not an attribute"))
     }

@@ -45,7 +45,7 @@ impl Reader<'_> {
             })?),
             None => ReadTree::Present,
         };
-        let path = self.call.path.parse::<Path<'static>>()?;
+        let path = self.call.target::<Path<'static>>()?;
         let depth = if path.query().is_some() { 0 } else { u16::MAX };
         let page = self
             .store
@@ -94,7 +94,7 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn query(self) -> Result<Instruction> {
-        let (searched, more) = self.search(self.call.path.parse()?, false).await?;
+        let (searched, more) = self.search(self.call.target()?, false).await?;
         let Searched {
             page,
             count,
@@ -115,7 +115,7 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn matches(self) -> Result<Instruction> {
-        let pattern: Pattern = self.call.path.parse()?;
+        let pattern: Pattern = self.call.target()?;
         let page = self
             .store
             .read(Read {

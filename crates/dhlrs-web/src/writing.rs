@@ -7,7 +7,7 @@ use dhlrs_json::document::{
     Action, Document, Part, Settlement, Steps, position_of, write_in_parts,
 };
 use dhlrs_json::{
-    FoundConflict, amount_from_json, check_edit, parse_save, placed_members, sum_member,
+    FoundConflict, amount_from_json, check_edit, parse_path, parse_save, placed_members, sum_member,
 };
 use dhlrs_path::Path;
 use dhlrs_wire::{
@@ -33,7 +33,7 @@ impl Writer<'_> {
         if self.call.parts {
             self.refuse_condition("a write with `parts` is not atomic")?;
         }
-        let path = self.call.path.parse::<Path<'static>>()?;
+        let path = self.call.target::<Path<'static>>()?;
         let action = if self.call.base {
             parse_save(&self.call.body)?
         } else if self.call.update && !self.call.parts {
@@ -98,8 +98,8 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn shift(self) -> Result<Instruction> {
-        let item = self.call.path.parse::<Path<'static>>()?;
-        let list: Option<Path<'static>> = self.call.to.as_deref().map(str::parse).transpose()?;
+        let item = self.call.target::<Path<'static>>()?;
+        let list = self.call.to.as_deref().map(parse_path).transpose()?;
         let destination = list
             .clone()
             .unwrap_or_else(|| item.parent().unwrap_or_default().into_owned());
@@ -128,7 +128,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn remove(self) -> Result<Instruction> {
-        let path = self.call.path.parse()?;
+        let path = self.call.target()?;
         Ok(answer(
             &self.write(Edit::Remove { path }, Receipt::Nothing).await?,
             "",
@@ -238,7 +238,6 @@ impl Writer<'_> {
             .update(self.call.key.as_bytes())
             .finalize_xof()
             .fill(&mut key);
-        let dots = steps.dots_note();
         let mut extras = steps.guards;
         extras.push(Extra::Once(Once {
             key,
@@ -251,9 +250,7 @@ impl Writer<'_> {
             is_atomic: true,
             is_first: true,
         };
-        let mut written = self.send_part(whole).await?;
-        Note::merge(&mut written.notes, dots);
-        Ok(written)
+        self.send_part(whole).await
     }
 
     async fn send_part(self, mut part: Part) -> Result<WriteOutcome> {

@@ -28,7 +28,7 @@ pub enum Extra {
     /// Adds an amount to the number at a path, after the edits of the write. A missing bag node and null count as 0.
     Add {
         /// The bag node.
-        #[serde(with = "text")]
+        #[serde(with = "text::marked")]
         path: Path<'static>,
         /// An int or a decimal.
         amount: Value,

@@ -17,7 +17,7 @@
 //!     timeout_ms: 5_000,
 //!     principal: None,
 //!     senders: Vec::new(),
-//!     numbered_scopes: Vec::new(),
+//!     scopes: Vec::new(),
 //!     request: Request::Status { is_detailed: false },
 //! }));
 //! let bytes = message.encode()?;

@@ -15,7 +15,7 @@ use crate::text;
 /// immediately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockRequest {
-    #[serde(with = "text")]
+    #[serde(with = "text::marked")]
     pub path: Path<'static>,
     /// The label of the child node that identifies the holder: [`LABEL_PREFIX`](Self::LABEL_PREFIX) followed by a
     /// random string.

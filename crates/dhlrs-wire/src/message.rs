@@ -111,10 +111,10 @@ pub struct RequestMessage<R = Request> {
     /// admin of the relay. In a store with a root key, each of these keys needs a grant.
     #[serde(deserialize_with = "bounded_vec::<_, _, { HOPS_MAX as usize }>")]
     pub senders: Vec<PublicKey>,
-    /// The scopes of the first caller that admit the request and contain a number. The store refuses the request if such a
-    /// number is a position in a list. The field only restricts a request, so it needs no trust.
+    /// The scopes of the first caller that admit the request; see [`for_store`](crate::access::AccessScope::for_store).
+    /// The field grants nothing, so it needs no trust.
     #[serde(with = "text::list")]
-    pub numbered_scopes: Vec<Path<'static>>,
+    pub scopes: Vec<Path<'static>>,
     /// The body of the request.
     pub request: R,
 }

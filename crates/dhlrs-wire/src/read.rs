@@ -16,9 +16,9 @@ pub const PAGE_BYTES_MAX: usize = 256 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Selection {
     /// One bag node. A read includes its descendants down to the read's depth, and a watch includes all of them.
-    Path(#[serde(with = "text")] Path<'static>),
+    Path(#[serde(with = "text::marked")] Path<'static>),
     /// Every bag node that matches. Descendants are included only if they match too.
-    Pattern(#[serde(with = "text")] Pattern),
+    Pattern(#[serde(with = "text::marked")] Pattern),
 }
 
 /// Which values a read returns.

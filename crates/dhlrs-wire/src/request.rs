@@ -131,7 +131,7 @@ pub enum Request {
     Admin(Box<AdminRequest>),
     /// Asks for the remaining TTL of a bag node.
     TimeToLive {
-        #[serde(with = "text")]
+        #[serde(with = "text::marked")]
         path: Path<'static>,
     },
     /// Asks which bag nodes have a TTL, among the node at a path, its descendants and its ancestors.

@@ -14,7 +14,7 @@ pub const SEARCH_FIELDS_MAX: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Search {
-    #[serde(with = "text")]
+    #[serde(with = "text::marked")]
     pub pattern: Pattern,
     pub filter: Option<String>,
     /// The sort expression. `None`: records are returned in tree order.

@@ -20,6 +20,23 @@ where
     text.parse().map_err(Error::custom)
 }
 
+/// Serializes a path or a pattern with its [`Dotted`](dhlrs_path::Dotted) mark.
+pub(crate) mod marked {
+    use dhlrs_path::Dotted;
+
+    use super::{Deserialize, Deserializer, Error, Serializer};
+
+    pub(crate) fn serialize<T: Dotted, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&value.to_marked())
+    }
+
+    pub(crate) fn deserialize<'de, T: Dotted, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<T, D::Error> {
+        T::from_marked(<&str>::deserialize(from)?).map_err(Error::custom)
+    }
+}
+
 /// Serializes an optional value as text.
 pub(crate) mod option {
     use super::{Deserialize, Deserializer, Display, Error, FromStr, Serializer};

@@ -41,7 +41,7 @@ class Claim:
         self._label = f"holder-{secrets.token_hex(16)}"
         self._holder = f"{self._path}.{self._label}"
         self._body = {self._label: f"{socket.gethostname()}/{os.getpid()}"}
-        self._url = store.url(self._path)
+        self._url = store.url(path)
         self._attempt_s = min(max(ttl_s / 8, min(ttl_s / 4, 1)), _ATTEMPT_S_MAX)
         """The wait for a silent member. It leaves time to try the others before the lock ends."""
         self._renewed_s = 0.0

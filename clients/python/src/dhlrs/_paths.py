@@ -1,5 +1,6 @@
 """Paths and store addresses, and their URLs."""
 
+import json
 import re
 from collections.abc import Sequence
 from typing import TypeAlias
@@ -36,6 +37,17 @@ def text_of(path: Path) -> str:
     if "" in path:
         raise ValueError(f"the path {path!r} has an empty label")
     return ".".join(_SYNTAX.sub(r"\\\g<0>", checked_label(label)) for label in path)
+
+
+def json_of(path: Path) -> str | list[str]:
+    """A path in a step of a transaction. Labels stay a list, which has only one reading."""
+    text = text_of(path)
+    return text if isinstance(path, str) else [checked_label(label) for label in path]
+
+
+def option_of(path: Path) -> str:
+    """A path in an option of a URL."""
+    return json.dumps(json_of(path)) if not isinstance(path, str) and path[1:] else text_of(path)
 
 
 def is_pattern(path: Path) -> bool:
@@ -81,11 +93,13 @@ class Address:
         self.root_url = f"{self._node}/stores/{self._store}"
 
     def url(self, path: Path) -> str:
-        return f"{self.root_url}/{_segment(text_of(path))}".removesuffix("/")
+        """A list has one segment for each label, so that it has only one reading."""
+        steps = [path] if isinstance(path, str) else _STEP.findall(text_of(path))
+        return "/".join([self.root_url, *map(_segment, steps)]).removesuffix("/")
 
     def path_of(self, url: str) -> str:
         """The inverse of `url`."""
-        return unquote(url.removeprefix(self.root_url).removeprefix("/"))
+        return unquote(url.removeprefix(self.root_url).removeprefix("/").replace("/", "."))
 
     def transactions_url(self) -> str:
         return f"{self._node}/transactions/{self._store}"

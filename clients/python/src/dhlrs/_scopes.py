@@ -3,7 +3,7 @@
 import enum
 from typing import TypeAlias
 
-from ._paths import Address, fixed_labels
+from ._paths import Address, fixed_labels, text_of
 from ._protocol import Request
 
 Branch: TypeAlias = tuple[str, ...]
@@ -44,16 +44,15 @@ def _targets(store: Address, request: Request) -> list[list[str]]:
     steps = request.steps
     if steps is None:
         op = "remove" if request.method == "DELETE" else None
-        op = "move" if "move" in request.options else op
-        steps = [{"op": op, "path": store.path_of(request.url), "to": request.options.get("to")}]
+        steps = [{"op": op, "path": store.path_of(request.url)}]
     targets = []
     for step in steps:
         # A move changes the list around its item.
-        labels = fixed_labels(step.get("path", ""), of_parent=step.get("op") == "move")
+        labels = fixed_labels(text_of(step.get("path", "")), of_parent=step.get("op") == "move")
         # If a removed number is a position, the later items get new ones.
         if step.get("op") == "remove" and labels and labels[-1].isdecimal():
             labels = labels[:-1]
         targets.append(labels)
         if step.get("to") is not None:
-            targets.append(fixed_labels(step["to"]))
+            targets.append(fixed_labels(text_of(step["to"])))
     return targets

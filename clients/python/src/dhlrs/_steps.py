@@ -5,7 +5,7 @@ from decimal import Decimal
 from typing import Any
 
 from ._documents import encode
-from ._paths import Path, text_of
+from ._paths import Path, json_of
 from ._records import Condition, Lock
 
 
@@ -55,7 +55,7 @@ class Step:
         only_if: Condition | None = None,
     ) -> "Step":
         """Moves an item, as `DocumentStore.move` does."""
-        target = None if to is None else text_of(to)
+        target = None if to is None else json_of(to)
         return _step("move", path, only_if, **_given(to=target, at=at, before=before, after=after))
 
     @staticmethod
@@ -73,4 +73,4 @@ def _step(op: str, path: Path, only_if: Condition | None, **fields: Any) -> Step
         raise TypeError("pass a lock as the `only_if` of the whole transaction, not of a step")
     if only_if is not None:
         fields["if"] = str(only_if)
-    return Step({"op": op, "path": text_of(path), **fields})
+    return Step({"op": op, "path": json_of(path), **fields})

@@ -15,7 +15,7 @@ from typing import IO, Any
 from ._documents import decode, encode
 from ._errors import Error
 from ._notes import notes_of, query_notes_of
-from ._paths import Address, Path, names_attributes, text_of
+from ._paths import Address, Path, json_of, names_attributes, option_of
 from ._protocol import Answer, Pause, Plan, Request, body_of
 from ._reads import arguments_of, flag_of, found, revision_of
 from ._records import Appended, Attached, Condition, Lock, Removed, Revision, with_outcome
@@ -153,8 +153,9 @@ def move(
     """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`."""
     request = write("POST", store.url(path), "move", None, only_if, reason)
     request.options.update(at=at, before=before, after=after)
-    request.options["to"] = None if to is None else text_of(to)
-    return _appended((yield dataclasses.replace(request, body=b"")))
+    request.options["to"] = None if to is None else option_of(to)
+    steps = [{"op": "move", "path": path, "to": to}]
+    return _appended((yield dataclasses.replace(request, body=b"", steps=steps)))
 
 
 def _appended(answer: Answer) -> Appended:
@@ -207,8 +208,8 @@ def _step(step: dict[str, Any]) -> Any:
     if "if" in step:
         step["if"] = str(step["if"])
     if step.get("to") is not None:
-        step["to"] = text_of(step["to"])
-    return encode({**step, "path": text_of(step["path"])})
+        step["to"] = json_of(step["to"])
+    return encode({**step, "path": json_of(step["path"])})
 
 
 def update(

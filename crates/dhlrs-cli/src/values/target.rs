@@ -2,8 +2,9 @@
 
 use std::str::FromStr;
 
+use dhlrs_json::parse_path;
 use dhlrs_path::{
-    NodeName, ParsePathError, ParsePathErrorKind, Path, Pattern, StoreAddress, StoreName,
+    Dotted, NodeName, ParsePathError, ParsePathErrorKind, Path, Pattern, StoreAddress, StoreName,
 };
 
 use crate::error::refusal::ESCAPE_HINT;
@@ -95,9 +96,7 @@ impl FromStr for PathTarget {
 
     fn from_str(text: &str) -> Result<Self, Failure> {
         let (store, path) = split(text)?;
-        let path = Path::parse(path)
-            .map_err(|cause| in_path(text, path, cause))?
-            .into_owned();
+        let path = parse_path(path).map_err(|cause| in_path(text, path, cause))?;
         Ok(Self { store, path })
     }
 }
@@ -118,7 +117,8 @@ impl FromStr for PatternTarget {
 
     fn from_str(text: &str) -> Result<Self, Failure> {
         let (store, pattern) = split(text)?;
-        let pattern = Pattern::parse(pattern).map_err(|cause| in_path(text, pattern, cause))?;
+        let pattern =
+            Pattern::parse_dotted(pattern).map_err(|cause| in_path(text, pattern, cause))?;
         Ok(Self { store, pattern })
     }
 }
@@ -128,11 +128,8 @@ impl FromStr for WatchTarget {
 
     fn from_str(text: &str) -> Result<Self, Failure> {
         let (store, path) = split(text)?;
-        match Path::parse(path) {
-            Ok(path) => Ok(Self::Path(PathTarget {
-                store,
-                path: path.into_owned(),
-            })),
+        match parse_path(path) {
+            Ok(path) => Ok(Self::Path(PathTarget { store, path })),
             Err(cause) if cause.kind() == ParsePathErrorKind::Wildcard => {
                 text.parse().map(Self::Pattern)
             }

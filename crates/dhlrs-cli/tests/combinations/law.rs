@@ -2,6 +2,7 @@
 
 mod changes;
 mod interfaces;
+mod keys;
 mod model;
 mod rust_document;
 mod scripts;

@@ -75,6 +75,7 @@ mod rules;
 mod serving;
 mod setup;
 mod slips;
+mod spellings;
 mod spreadsheets;
 mod status;
 mod stream;

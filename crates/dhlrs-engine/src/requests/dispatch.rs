@@ -28,7 +28,7 @@ const LONG_READ_MS_MAX: u64 = 300_000;
 
 impl Router<'_> {
     pub(super) fn dispatch(&mut self, mut request: NewRequest) {
-        self.add_numbered_scopes(&mut request);
+        self.add_scopes(&mut request);
         match self.next_hop(&mut request) {
             Ok(Some((peer, binding))) => self.pass_on(request, &peer, binding),
             Ok(None) => self.execute(request),
@@ -36,8 +36,8 @@ impl Router<'_> {
         }
     }
 
-    /// Only this process knows the caller's rights, and only the store knows its lists.
-    fn add_numbered_scopes(&self, request: &mut NewRequest) {
+    /// Only this process knows the caller's rights, and only the store knows its tree.
+    fn add_scopes(&self, request: &mut NewRequest) {
         let (Some(principal), Some(store)) = (&request.principal, &request.store) else {
             return;
         };
@@ -52,12 +52,8 @@ impl Router<'_> {
             return;
         }
         let paths = facts.paths();
-        let numbered = paths
-            .iter()
-            .filter_map(|path| scope.numbered_scope(store, path));
-        request
-            .numbered_scopes
-            .extend(BTreeSet::from_iter(numbered));
+        let scopes = paths.iter().filter_map(|path| scope.for_store(store, path));
+        request.scopes.extend(BTreeSet::from_iter(scopes));
     }
 
     /// Returns the neighbour that gets a request. `None`: this process executes the request. A follower readdresses
@@ -148,7 +144,7 @@ impl Router<'_> {
             timeout_ms: u32::try_from(request.timeout_ms).unwrap_or(u32::MAX),
             principal,
             senders: request.senders,
-            numbered_scopes: request.numbered_scopes,
+            scopes: request.scopes,
             request: request.body,
         };
         self.send(peer, Message::Request(Box::new(message)));
@@ -178,7 +174,7 @@ impl Router<'_> {
             neighbour: self.neighbour_key(&origin, name),
             is_neighbour: new.is_of_neighbour,
             is_here: new.is_of_admin,
-            numbered_scopes: new.numbered_scopes,
+            scopes: new.scopes,
         };
         let decision = self.decision_line(&origin, &request);
         let id = self.register(origin, place, facts.is_write(), timeout_ms);

@@ -48,7 +48,7 @@ impl Router<'_> {
             // a relayed request.
             is_of_admin: trust.principal.is_admin() && is_of_neighbour && message.hops == HOPS_MAX,
             senders: message.senders,
-            numbered_scopes: message.numbered_scopes,
+            scopes: message.scopes,
             source: message.source,
             target: message.target,
             store: message.store,

@@ -222,7 +222,7 @@ fn known(id: u64, target: usize, request: Request) -> Vec<u8> {
         timeout_ms: 5_000,
         principal: None,
         senders: Vec::new(),
-        numbered_scopes: Vec::new(),
+        scopes: Vec::new(),
         request,
     };
     Message::Request(Box::new(message)).encode().unwrap()

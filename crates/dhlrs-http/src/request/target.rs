@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use dhlrs_bag::marks::Shape;
 use dhlrs_node::{IntoSelection, NodeHandle, StoreHandle};
-use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
-use dhlrs_wire::Selection;
+use dhlrs_path::{Dotted, NodeName, Path, Step, StoreAddress, StoreName};
 use dhlrs_wire::access::{Principal, Right};
+use dhlrs_wire::{ReadRow, RefusalKind, Selection, View};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::response::failure::Failure;
@@ -28,7 +29,11 @@ pub(crate) struct Target {
     /// Whether the store is at this node.
     pub(crate) is_here: bool,
     pub(crate) selection: Selection,
-    /// The caller and its scope for this URL, if that scope has a number. The store must not take it for a position.
+    /// Whether the path is one segment of dotted text.
+    pub(crate) is_one_segment: bool,
+    /// The segments that would be a position or several labels in dotted text, each with its depth.
+    pub(crate) other_readings: Vec<(usize, Path<'static>)>,
+    /// The caller and its scope for this URL, if the store must know that scope.
     pub(crate) scoped: Option<(Arc<Principal>, Path<'static>)>,
 }
 
@@ -48,29 +53,105 @@ impl Target {
             _ => here.clone(),
         };
         let store = StoreAddress::new(node, StoreName::new(&next()?)?);
-        let selection = joined(segments)?.into_selection()?;
+        Self::of_segments(store.node() == here, store, segments)
+    }
+
+    /// Parses the part of a URL's path that follows `/v2/stores/STORE/`. `None`: it is invalid, or needs
+    /// [`settle`](Self::settle).
+    pub(crate) fn below(store: &StoreAddress, url_path: &str) -> Option<Self> {
+        let url_path = with_encoded_slashes(url_path);
+        let target = Self::of_segments(true, store.clone(), url_path.split('/')).ok()?;
+        target.is_settled().then_some(target)
+    }
+
+    /// A single segment is dotted text. Of several segments, each is one label.
+    fn of_segments<'a>(
+        is_here: bool,
+        store: StoreAddress,
+        segments: impl Iterator<Item = &'a str>,
+    ) -> Result<Self, Failure> {
+        let segments = segments.map(decoded).collect::<Result<Vec<_>, _>>()?;
+        if segments.iter().any(|segment| segment.is_empty()) {
+            return Err(Failure::usage("the URL must not have two slashes in a row"));
+        }
+        let mut other_readings = Vec::new();
+        let selection = if let [dotted] = &segments[..] {
+            dotted.as_ref().into_selection()?
+        } else {
+            let mut text = String::new();
+            for (depth, segment) in segments.iter().enumerate() {
+                let (step, query) = step_of(segment, depth + 1 == segments.len());
+                let dot = if depth == 0 || step.is_empty() {
+                    ""
+                } else {
+                    "."
+                };
+                text.extend([dot, &step, query]);
+                let other = Path::parse(&segment[..segment.len() - query.len()]).ok();
+                let other = other.filter(|other| match other.depth() {
+                    _ if other.query().is_some() => false,
+                    1 => matches!(other.last(), Some(Step::Index(_))),
+                    depth => depth > 1 && other.labels_only(),
+                });
+                other_readings.extend(other.map(|other| (depth, other.into_owned())));
+            }
+            exact(&text)?
+        };
         Ok(Self {
-            is_here: store.node() == here,
             store,
+            is_here,
             selection,
+            is_one_segment: segments.len() == 1,
+            other_readings,
             scoped: None,
         })
     }
 
-    /// Parses the part of a URL's path that follows `/v2/stores/STORE/`.
-    pub(crate) fn below(store: &StoreAddress, url_path: &str) -> Result<Self, Failure> {
-        Ok(Self {
-            store: store.clone(),
-            is_here: true,
-            scoped: None,
-            selection: joined(with_encoded_slashes(url_path).split('/'))?.into_selection()?,
-        })
+    pub(crate) const fn is_settled(&self) -> bool {
+        self.other_readings.is_empty()
+    }
+
+    /// Decides the segments whose meaning depends on the tree. `#N` is a position if its bag is a list. A missing label
+    /// with dots is refused if its split path exists. Only the paths that the caller may read count.
+    pub(crate) async fn settle(
+        &mut self,
+        node: &NodeHandle,
+        principal: &Arc<Principal>,
+    ) -> Result<(), Failure> {
+        let store = node.handle(&self.store).attributed_to(principal.clone());
+        let scope = principal.scope(Right::Read, self.is_here);
+        let may_read = |path: &Path<'_>| scope.covers(store.address().store(), path);
+        for (depth, other) in std::mem::take(&mut self.other_readings) {
+            let prefix = self.prefix().into_owned();
+            if prefix.depth() <= depth {
+                break;
+            }
+            let (bag, label) = (prefix.head(depth), prefix.head(depth + 1));
+            if other.labels_only() {
+                if let Ok(split) = bag.join(&other)
+                    && may_read(&split)
+                    && may_read(&label)
+                    && row(&store, &split, View::Stored).await?.is_some()
+                    && row(&store, &label, View::Stored).await?.is_none()
+                {
+                    return Err(two_readings(&label, &split));
+                }
+            } else if may_read(&bag) && is_list(&store, &bag).await? {
+                let text = match &self.selection {
+                    Selection::Path(path) => path.as_str(),
+                    Selection::Pattern(pattern) => pattern.as_str(),
+                };
+                let rest = &text[label.as_str().len()..];
+                self.selection = exact(&format!("{}{rest}", bag.join(&other)?))?;
+            }
+        }
+        Ok(())
     }
 
     /// Notes the caller that reads the URL.
     pub(crate) fn read_by(&mut self, principal: &Arc<Principal>) {
         let readable = principal.scope(Right::Read, self.is_here);
-        let scope = readable.numbered_scope(self.store.store(), &self.prefix());
+        let scope = readable.for_store(self.store.store(), &self.prefix());
         self.scoped = scope.map(|scope| (principal.clone(), scope));
     }
 
@@ -132,33 +213,68 @@ pub(crate) fn with_encoded_slashes(url_path: &str) -> Cow<'_, str> {
     segments.collect()
 }
 
-fn joined<'a>(segments: impl Iterator<Item = &'a str>) -> Result<String, Failure> {
-    let mut text = String::new();
-    let mut before: Option<Cow<'a, str>> = None;
-    for segment in segments {
-        let segment = decoded(segment)?;
-        if segment.is_empty() {
-            return Err(Failure::usage("the URL must not have two slashes in a row"));
+/// Returns the step that a segment spells, without its query, and that query.
+fn step_of(segment: &str, is_last: bool) -> (String, &str) {
+    let mut step = String::with_capacity(segment.len());
+    let mut is_escaped = false;
+    let mut query = "";
+    for (at, c) in segment.char_indices() {
+        if !is_escaped && is_last && c == '?' {
+            query = &segment[at..];
+            break;
         }
-        if let Some(before) = before {
-            // A trailing backslash or an attribute would swallow the dot that joins the segments.
-            let has_query = match before.as_ref().into_selection()? {
-                Selection::Path(path) => path.query().is_some(),
-                Selection::Pattern(pattern) => pattern.query().is_some(),
-            };
-            if has_query {
-                return Err(Failure::usage(
-                    "only the last segment of the URL can select attributes",
-                ));
-            }
-            if !segment.starts_with('?') {
-                text.push('.');
-            }
+        if !is_escaped && matches!(c, '.' | '/' | '#' | '?' | '*' | '~') {
+            step.push('\\');
         }
-        text.push_str(&segment);
-        before = Some(segment);
+        step.push(c);
+        is_escaped = !is_escaped && c == '\\';
     }
-    Ok(text)
+    match &segment[..segment.len() - query.len()] {
+        wildcard @ ("*" | "**") => (wildcard.to_owned(), query),
+        _ => (step, query),
+    }
+}
+
+/// Parses a path or a pattern whose dots all separate steps.
+fn exact(text: &str) -> Result<Selection, Failure> {
+    Ok(match text.into_selection()? {
+        Selection::Path(path) => Selection::Path(path.dotted(false)),
+        Selection::Pattern(pattern) => Selection::Pattern(pattern.dotted(false)),
+    })
+}
+
+/// Reads one bag node, without its children.
+async fn row(store: &StoreHandle, path: &Path<'_>, view: View) -> Result<Option<ReadRow>, Failure> {
+    Ok(store.read(path).depth(0).view(view).await?.next().await?)
+}
+
+async fn is_list(store: &StoreHandle, path: &Path<'_>) -> Result<bool, Failure> {
+    let Some(node) = row(store, path, View::Resolve).await? else {
+        return Ok(false);
+    };
+    Ok(match (&node.value, Shape::of(&node.attributes)) {
+        (Some(value), _) => value.as_list().is_some(),
+        (None, Some(shape)) => shape == Shape::List,
+        // Resolvers and earlier releases do not mark their lists.
+        (None, None) => row(store, &path.child("0")?, View::Resolve)
+            .await?
+            .is_some(),
+    })
+}
+
+fn two_readings(label: &Path<'_>, split: &Path<'_>) -> Failure {
+    let message = format!(
+        "a segment of a URL is one label, and `{label}` is missing, but `{split}` exists. For that bag node, write `{}`. For \
+         the label with dots, write `{}`",
+        segments_of(split),
+        segments_of(label)
+    );
+    Failure::refused(RefusalKind::Invalid, message)
+}
+
+/// Spells a path of labels as segments that have only one reading.
+pub(crate) fn segments_of(path: &Path<'_>) -> String {
+    Vec::from_iter(path.step_texts().map(encoded)).join("/")
 }
 
 pub(crate) fn decoded(text: &str) -> Result<Cow<'_, str>, Failure> {

@@ -34,6 +34,9 @@ pub(super) async fn execute(
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
+    if !target.is_settled() {
+        Box::pin(target.settle(&api.node, principal)).await?;
+    }
     if resource == Resource::Tree
         && let Err(unreadable) =
             access::check_place(principal, Right::Read, &target, &target.prefix())

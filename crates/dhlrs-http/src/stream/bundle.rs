@@ -56,9 +56,9 @@ pub(crate) async fn open(
         .into_iter()
         .enumerate()
         .map(|(number, Wanted { url, after })| {
-            let (parsed, api) = (parse(api, principal, &url), api.clone());
+            let (api, principal) = (api.clone(), principal.clone());
             let begin = async move {
-                let (target, parameters) = parsed?;
+                let (target, parameters) = parse(&api, &principal, &url).await?;
                 let events = follow(&api, target, &parameters, after.as_deref()).await?;
                 let open = Event::new("open", None, Data::Text("null".into()));
                 Ok(stream::iter([Ok(open)]).chain(events))
@@ -82,7 +82,7 @@ pub(crate) async fn open(
     ))
 }
 
-fn parse(
+async fn parse(
     api: &Api,
     principal: &Arc<Principal>,
     url: &str,
@@ -98,6 +98,7 @@ fn parse(
         ));
     }
     let mut target = access::target(principal, path, api.node.name())?;
+    target.settle(&api.node, principal).await?;
     target.read_by(principal);
     access::check_place(principal, Right::Read, &target, &target.prefix())?;
     Ok((target, Parameters::parse(Some(query))?))

@@ -4,7 +4,7 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::{Edit, Position};
 use dhlrs_json::document::{Action, Document, NewItem, Steps, position_of};
-use dhlrs_json::{amount_from_json, parse_save, placed_members, sum_member};
+use dhlrs_json::{amount_from_json, parse_path, parse_save, placed_members, sum_member};
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
@@ -122,10 +122,9 @@ impl DocumentWriter<'_> {
             return Err(Failure::usage("a move must not have a body")
                 .hint("give the destination in the URL: ?move&to=LIST&at=0"));
         }
-        let (item, list) = (
-            target.bag_node()?,
-            parameters.parsed::<Path<'static>>("to")?,
-        );
+        let item = target.bag_node()?;
+        let list = parameters.text("to").map(parse_path).transpose();
+        let list = list.map_err(|error| Failure::usage(format!("the option `to`: {error}")))?;
         let destination = list
             .clone()
             .unwrap_or_else(|| item.parent().unwrap_or_default().into_owned());

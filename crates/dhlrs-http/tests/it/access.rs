@@ -200,13 +200,27 @@ async fn a_token_for_reading_writes_nothing_and_reaches_no_other_node() {
 }
 
 #[tokio::test]
+async fn a_refusal_reveals_no_label_outside_the_scope_of_a_token() {
+    let world = with_tokens().await;
+    world
+        .ask_with("PATCH /v2/stores/main", &[ALL], r#"{"orders.x":1}"#)
+        .await;
+    for (token, statuses) in [(ALL, [400, 400]), (TILL, [404, 200])] {
+        for (method, status) in ["GET", "DELETE"].into_iter().zip(statuses) {
+            let request = format!("{method} /v2/stores/main/orders.x");
+            assert_eq!(world.ask_with(&request, &[token], "").await.status, status);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_token_with_places_stays_in_them() {
     let world = with_tokens().await;
     let step = |op: &str| format!(r#"[{{"op":"set","path":"orders.o2","value":2}},{{{op}}}]"#);
     for (request, body) in [
         ("GET /v2/stores/main", String::new()),
         ("GET /v2/stores/main/orders2", String::new()),
-        ("GET /v2/stores/main/orders/%23parent/secret", String::new()),
+        ("GET /v2/stores/main/orders.%23parent.secret", String::new()),
         ("GET /v2/stores/main/%232", String::new()),
         ("GET /v2/stores/main/*", String::new()),
         ("GET /v2/stores/main/**/orders", String::new()),

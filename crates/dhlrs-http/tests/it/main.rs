@@ -6,6 +6,7 @@ mod documents;
 mod evaluation;
 mod fan_out;
 mod items;
+mod keys;
 mod limits;
 mod monitoring;
 mod positions;

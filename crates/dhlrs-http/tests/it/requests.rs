@@ -19,7 +19,7 @@ async fn slashes_dots_and_escapes_name_the_same_bag_nodes() {
         .await;
     world.ok("PUT /v2/stores/main/users/a%5C%2Fb", "1").await;
     world
-        .ok("PUT /v2/stores/main/users/%230%3Fcolour", r#""red""#)
+        .ok("PUT /v2/stores/main/users.%230%3Fcolour", r#""red""#)
         .await;
     let users = r#"{"ana@example.org":{"name":"Ana"},"a/b":1}"#;
     assert_eq!(world.ok("GET /v2/stores/main/users/", "").await, users);
@@ -30,11 +30,13 @@ async fn slashes_dots_and_escapes_name_the_same_bag_nodes() {
         "Ana"
     );
     assert_eq!(
-        world.json("/v2/stores/main/users/%230/%3Fcolour").await,
+        world
+            .json("/v2/stores/main/users/ana@example.org/%3Fcolour")
+            .await,
         "red"
     );
     assert_eq!(
-        world.json("/v2/stores/main/users/%230%3F").await,
+        world.json("/v2/stores/main/users/ana@example.org%3F").await,
         json!({ "colour": "red" })
     );
 }

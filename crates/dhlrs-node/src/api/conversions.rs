@@ -1,10 +1,13 @@
 //! Conversions of arguments into paths, patterns and subscriptions.
 
-use dhlrs_path::{ParsePathError, ParsePathErrorKind, Path, Pattern};
+use dhlrs_path::{Dotted, ParsePathError, ParsePathErrorKind, Path, Pattern};
 use dhlrs_trigger::{Subscription, Target};
 use dhlrs_wire::Selection;
 
 /// A path, a string to parse as a path, or a list of labels such as `["users", email, "name"]`. Labels need no escaping.
+///
+/// A store refuses a string whose dots may belong to a label, such as `users.ana@example.org`. It takes labels and a [`Path`]
+/// as they are.
 pub trait IntoPath {
     /// Converts the value to a path.
     ///
@@ -28,19 +31,19 @@ impl IntoPath for &Path<'_> {
 
 impl IntoPath for &str {
     fn into_path(self) -> Result<Path<'static>, ParsePathError> {
-        self.parse()
+        Path::parse_dotted(self)
     }
 }
 
 impl IntoPath for String {
     fn into_path(self) -> Result<Path<'static>, ParsePathError> {
-        self.parse()
+        self.as_str().into_path()
     }
 }
 
 impl IntoPath for &String {
     fn into_path(self) -> Result<Path<'static>, ParsePathError> {
-        self.parse()
+        self.as_str().into_path()
     }
 }
 
@@ -86,9 +89,9 @@ impl IntoSelection for &Pattern {
 
 impl IntoSelection for &str {
     fn into_selection(self) -> Result<Selection, ParsePathError> {
-        match self.parse::<Path<'static>>() {
+        match self.into_path() {
             Err(error) if error.kind() == ParsePathErrorKind::Wildcard => {
-                Ok(Selection::Pattern(self.parse()?))
+                Ok(Selection::Pattern(Pattern::parse_dotted(self)?))
             }
             path => path.map(Selection::Path),
         }

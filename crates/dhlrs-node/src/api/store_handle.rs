@@ -103,7 +103,7 @@ impl StoreHandle {
         let selection = pattern
             .into_selection()
             .and_then(|selection| match selection {
-                Selection::Path(path) => Ok(Selection::Pattern(path.as_str().parse()?)),
+                Selection::Path(path) => Ok(Selection::Pattern((&path).try_into()?)),
                 pattern => Ok(pattern),
             });
         ReadBuilder::new(self.clone(), selection)

@@ -13,7 +13,7 @@ use dhlrs_bag::{
     Value,
 };
 use dhlrs_json::document::Steps;
-use dhlrs_path::{ParsePathError, Path};
+use dhlrs_path::{Dotted, ParsePathError, Path};
 use dhlrs_wire::{
     Extra, Incarnation, KeySeries, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl,
     WriteOutcome,
@@ -268,7 +268,6 @@ impl SetBuilder {
             };
         }
         let guard = keep_branch.then(|| Edit::document(path.clone(), Action::RequireNoChildren));
-        envelope.dots = dhlrs_json::dots_note(&path).map(Box::new);
         let edit = match action {
             None => Edit::Set {
                 path,
@@ -286,7 +285,8 @@ impl SetBuilder {
                 match action {
                     // The builder has the path of the new child.
                     Action::Insert { .. } => {
-                        Edit::document(path.parent().unwrap_or_default().into_owned(), action)
+                        let bag = path.parent().unwrap_or_default().into_owned();
+                        Edit::document(bag.dotted(path.is_dotted()), action)
                     }
                     _ => Edit::document(path, action),
                 }
@@ -425,10 +425,8 @@ impl StoreHandle {
     /// Writes the steps as one transaction. With `may_split`, a single large `set` may take several.
     #[doc(hidden)]
     pub fn write_steps(&self, steps: Steps, may_split: bool) -> WriteBuilder {
-        let dots = steps.dots_note();
         let mut builder = WriteBuilder::new(self.clone(), Ok(steps.edits), true);
         builder.envelope.write.extras = steps.guards;
-        builder.envelope.dots = dots.map(Box::new);
         builder.envelope.may_split = may_split;
         builder
     }

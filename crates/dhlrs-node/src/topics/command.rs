@@ -1,7 +1,7 @@
 //! The command in a consumed record.
 
 use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, SubscriberId};
-use dhlrs_path::{Path, Pattern};
+use dhlrs_path::{Dotted, Path, Pattern};
 use dhlrs_store::content_from_json;
 use dhlrs_transport::Record;
 use dhlrs_wire::{CAUSE_MAX, Incarnation, RevisionFrom};
@@ -60,7 +60,9 @@ impl Command {
         if !path.labels_only() || !pattern.matches_path(&path) {
             return Err(format!("its key {key} does not match {pattern}"));
         }
-        let path = path.into_owned();
+        // The key of a record that a store has published has only one reading.
+        let is_published = matches!(record.header("type"), Some(SET | REMOVE));
+        let path = path.into_owned().dotted(!is_published);
         match (
             record.header("type"),
             record.body.is_some() || data.is_some(),

@@ -21,7 +21,7 @@ fn request(world: &World, id: u64, request: Request) -> Message {
         request,
         principal: None,
         senders: Vec::new(),
-        numbered_scopes: Vec::new(),
+        scopes: Vec::new(),
     }))
 }
 

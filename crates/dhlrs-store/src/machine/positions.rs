@@ -1,6 +1,7 @@
 //! Resolves the list positions in requests that name one path. Reads, queries, watches and writes resolve their own.
 
 use dhlrs_bag::marks;
+use dhlrs_document::check_dotted;
 use dhlrs_path::Path;
 use dhlrs_wire::{ReadTree, Refusal, Request, RequestEffect, Selection, views};
 
@@ -8,16 +9,22 @@ use crate::machine::Store;
 use crate::request::Caller;
 
 impl Store {
-    /// Replaces the positions in a request's path with labels. Refuses a read whose scope would select a position.
+    /// Replaces the positions in a request's path with labels. Refuses a read whose scope would select a position, or whose
+    /// dotted text has a second reading.
     pub(super) fn place_positions(
         &self,
         caller: &Caller,
         request: &mut Request,
     ) -> Result<(), Refusal> {
         let head = &self.state.head.bag;
-        if !caller.numbered_scopes.is_empty() && request.facts().effect == RequestEffect::Reads {
+        let facts = request.facts();
+        if facts.effect == RequestEffect::Reads {
+            let published = &self.state.published.tree;
             caller.check_read(head, &Path::ROOT)?;
-            caller.check_read(&self.state.published.tree, &Path::ROOT)?;
+            caller.check_read(published, &Path::ROOT)?;
+            for path in facts.paths() {
+                check_dotted(published, &path, &caller.scopes, false)?;
+            }
         }
         let place = |path: &mut Path<'static>| {
             if let Some(placed) = marks::by_numbers(head, path) {

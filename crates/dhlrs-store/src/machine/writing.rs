@@ -150,14 +150,19 @@ impl Store {
         }
         let intent = rest.as_ref().unwrap_or(intent);
         self.guards().check(intent)?;
-        let planned = self.plan(now, intent)?;
+        let planned = self.plan(now, caller, intent)?;
         let result = self.order(now, caller, &planned.intent, session);
         let (mut ordered, decided) = result.map_err(|refusal| planned.renumber(refusal))?;
         planned.finish(&mut ordered);
         Ok((ordered, decided))
     }
 
-    fn plan<'a>(&self, now: Time, intent: &'a Intent) -> Result<Planned<'a>, Refusal> {
+    fn plan<'a>(
+        &self,
+        now: Time,
+        caller: &Caller,
+        intent: &'a Intent,
+    ) -> Result<Planned<'a>, Refusal> {
         let head = &self.state.head;
         let has_ttl = |id| head.deadlines.get(id).is_some();
         let is_drafted = |item: &dhlrs_path::Path<'_>| {
@@ -185,6 +190,7 @@ impl Store {
             },
             has_ttl: head.deadlines.was_used.then_some(&has_ttl),
             is_drafted: &is_drafted,
+            scopes: &caller.scopes,
             has_file: &|blob| {
                 self.state
                     .files

@@ -19,7 +19,6 @@ use dhlrs_wire::{
 };
 
 use crate::durable::deadline::Deadline;
-use crate::write::notes::dotted_label;
 use crate::write::size_limit::Room;
 
 /// The maximum number of bytes that one more id adds to an encoded list.
@@ -309,7 +308,6 @@ pub(crate) fn order(
             }
             let mut notes = Vec::new();
             if edits.origin == WriteOrigin::Caller {
-                notes.extend(dotted_label(ground.bag(), &edit, &ops));
                 notes.extend(side_effect);
             }
             let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;

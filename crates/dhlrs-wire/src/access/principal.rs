@@ -134,10 +134,10 @@ impl<'a> AccessScope<'a> {
         self.permit_for(store, path).is_some()
     }
 
-    /// Returns the scope that admits a path, up to its last number. In a list that number would be a position, which no
-    /// scope may select. `None`: the widest scope that admits the path has no number.
+    /// Returns the widest scope that admits a path, if the store must know it. A number in the scope must not select a list
+    /// item by position, and the refusal of dotted text must not reveal a label outside the scope.
     #[must_use]
-    pub fn numbered_scope(self, store: &StoreName, path: &Path<'_>) -> Option<Path<'static>> {
+    pub fn for_store(self, store: &StoreName, path: &Path<'_>) -> Option<Path<'static>> {
         if self.has_all_stores() {
             return None;
         }
@@ -145,12 +145,8 @@ impl<'a> AccessScope<'a> {
             .places_in(store.as_str())
             .filter(|place| path.starts_with(place));
         let widest = admitting.min_by_key(|place| place.depth())?;
-        let numbers = widest
-            .step_texts()
-            .enumerate()
-            .filter(|(_, step)| marks::is_number(step));
-        let (last, _) = numbers.last()?;
-        Some(widest.head(last + 1).into_owned())
+        let is_needed = path.is_dotted() || widest.step_texts().any(marks::is_number);
+        (is_needed && !widest.is_root()).then(|| widest.clone())
     }
 
     /// Checks the paths of a request. A request without paths needs access to some part of the store.

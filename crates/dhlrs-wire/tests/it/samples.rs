@@ -561,7 +561,7 @@ pub(crate) fn request(request: Request) -> Message {
         timeout_ms: 5_000,
         principal: None,
         senders: Vec::new(),
-        numbered_scopes: Vec::new(),
+        scopes: Vec::new(),
         request,
     }))
 }

@@ -190,8 +190,6 @@ impl Batches<'_> {
         } else {
             Document::Scalar(literal::for_set(spelled, self.args.value_type)?)
         };
-        self.report
-            .remark_new(dhlrs_json::dots_note(&target.path).as_slice());
         self.report.remark(spelled);
         Ok(Line {
             number: self.input.number,

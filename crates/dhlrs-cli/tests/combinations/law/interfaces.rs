@@ -85,9 +85,9 @@ pub(super) struct Interfaces {
     /// Those that run on this machine.
     pub(super) present: Vec<Interface>,
     pub(super) doors: Doors,
-    client: Client,
-    python: Option<Script>,
-    javascript: Option<Script>,
+    pub(super) client: Client,
+    pub(super) python: Option<Script>,
+    pub(super) javascript: Option<Script>,
 }
 
 impl Interfaces {

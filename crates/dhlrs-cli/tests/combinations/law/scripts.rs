@@ -42,6 +42,10 @@ impl Script {
 
     pub(super) async fn call(&mut self, call: &Call) -> Result<Json> {
         let line = json!({"op": call.op, "path": call.path, "value": call.value, "base": call.base, "at": call.at});
+        self.send(&line).await
+    }
+
+    pub(super) async fn send(&mut self, line: &Json) -> Result<Json> {
         let input = self.process.stdin.as_mut().unwrap();
         input.write_all(format!("{line}\n").as_bytes()).await?;
         let answer = tokio::time::timeout(PATIENCE, self.answers.next_line()).await??;

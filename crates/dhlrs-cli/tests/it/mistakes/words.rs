@@ -129,17 +129,13 @@ fn dots_that_were_meant_as_part_of_a_label() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
     for (path, remedy) in [
-        ("hosts.10.0.0.7.up", r"'hosts.10\.0\.0\.7.up'"),
-        ("users.ana@example.org", r"'users.ana@example\.org'"),
+        ("hosts.10.0.0.7.up", r"`hosts.10\.0\.0\.7.up`"),
+        ("users.ana@example.org", r"`users.ana@example\.org`"),
     ] {
         let address = format!("//main/{path}");
-        let done = server.dhlrs(&world, &["set", &address, "1", "--json"]);
-        remarks(&done, &[("dots", "a separate bag node", remedy)]);
+        let done = server.dhlrs(&world, &["set", &address, "1"]);
+        assert!(done.code == 3 && done.err.contains(remedy), "{}", done.err);
     }
-    let lines = "//main/a.1.2.3.4\t1\n//main/a.1.2.3.5\t1\n//main/b\t1\n";
-    let words = server.words(&["set", "--stdin", "--json"]);
-    let done = world.dhlrs_with(&words, lines.as_bytes());
-    remarks(&done, &[("dots", "1.2.3.4", r"\.")]);
     let done = server.dhlrs(
         &world,
         &["set", r"//main/users.eva@example\.org", "1", "--json"],

@@ -182,7 +182,7 @@ fn request(source: &str, request: Request) -> Vec<u8> {
         request,
         principal: None,
         senders: Vec::new(),
-        numbered_scopes: Vec::new(),
+        scopes: Vec::new(),
     };
     Message::Request(Box::new(message)).encode().unwrap()
 }

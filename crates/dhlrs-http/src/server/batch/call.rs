@@ -94,7 +94,7 @@ impl<'a> Call<'a> {
         if !is_quick || self.url.contains('#') {
             return None;
         }
-        Target::below(store, path).ok()
+        Target::below(store, path)
     }
 
     /// Returns the request that the caller of `batch` would send for this call. `None`: HTTP cannot carry it.

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 
 use dhlrs_bag::document::{Action, Document, NewItem, Placement};
 use dhlrs_bag::{Attributes, Content, Label, Position, TypedError};
-use dhlrs_path::Path;
+use dhlrs_path::{Dotted, Path};
 use dhlrs_wire::{Revision, WriteOutcome};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -62,7 +62,7 @@ impl StoreHandle {
                 let message = format!("{bag} selects attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
-            Ok(bag.child(&label)?)
+            Ok(bag.child(&label)?.dotted(bag.is_dotted()))
         });
         AppendBuilder {
             set: match item {

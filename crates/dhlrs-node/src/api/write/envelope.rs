@@ -6,9 +6,8 @@ use std::time::Duration;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, SubscriberId};
 use dhlrs_engine::Input;
 use dhlrs_engine::Write;
-use dhlrs_json::dots_note;
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, Refusal, RefusalKind, Reply, RevisionFrom, WriteOutcome};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply, RevisionFrom, WriteOutcome};
 use tokio::sync::oneshot;
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
@@ -29,9 +28,6 @@ pub(crate) struct Envelope {
     /// The subscribers that caused the write.
     pub(super) cause: Vec<SubscriberId>,
     pub(crate) timeout: Duration,
-
-    /// The note on the path of a `set`. The edits of a transaction get none, because programs build their paths.
-    pub(super) dots: Option<Box<Note>>,
     /// Whether a `set` that is too large for one transaction may be split into several.
     pub(super) may_split: bool,
 }
@@ -53,8 +49,6 @@ impl Envelope {
                 extras: Vec::new(),
             },
             cause: Vec::new(),
-
-            dots: None,
             may_split: false,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
         }
@@ -101,22 +95,18 @@ impl Envelope {
             }
         }
         self.condition(&mut edits);
-        let added = Extra::adds(&self.write.extras).find_map(|(path, _)| dots_note(path));
-        let dots = self.dots.take().map(|note| *note).or(added);
         let large = match &edits[..] {
             [step] if atomic && can_plan_here(step) => Some((self.clone(), step.clone())),
             _ => None,
         };
-        let mut outcome = match (self.send_in_turn(edits, atomic).await, large) {
+        match (self.send_in_turn(edits, atomic).await, large) {
             (Err(error), Some((envelope, step)))
                 if error.refusal() == Some(RefusalKind::TooLarge) =>
             {
-                Box::pin(write_large(envelope, step)).await?
+                Box::pin(write_large(envelope, step)).await
             }
-            (written, _) => written?,
-        };
-        Note::merge(&mut outcome.notes, dots);
-        Ok(outcome)
+            (written, _) => written,
+        }
     }
 
     /// Sends the write after the earlier writes to its store, even if they wait for room in the driver's queue.
