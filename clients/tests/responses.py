@@ -319,7 +319,7 @@ def fail(call: Caller, origin: str) -> None:
     call("GET", f"{store}?history&since=2026-01-01T00:00:00Z")
     call("GET", f"{store}?conflicts", status=409)
     call("PUT", f"{store}/orders", 1, 412, If_None_Match="*")
-    call("PUT", f"{store}/large", "x" * 300_000, 413)
+    call("PUT", f"{store}/large", "x" * 600_000, 413)
     call("PATCH", f"{store}/orders", [], 415, Content_Type="application/json-patch+json")
 
 

@@ -86,7 +86,7 @@ export class Endpoint {
   async *events(url, { after, signal, onConnection }) {
     const [path, search] = url.split("?");
     const { whole, items, state, limit, desc, count, ...rest } = Object.fromEntries(new URLSearchParams(search));
-    if ((whole ?? items ?? limit) === undefined) {
+    if ((whole ?? items ?? rest.args) === undefined) {
       throw new DhlrsError("unsupported", "a browser replica supports `watch` only with `items`", { hint: "use `follow`" });
     }
     const flags = { desc: desc === "", count: count === "", items: items === "" || undefined };
@@ -164,7 +164,7 @@ function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
   const [path, flag] = [pathOfSegments(segments.join("/")), FLAGS.find((name) => options[name])];
   let op = flag ?? (route === "transactions" ? "transaction" : OPS[method]);
   if (attachment) op = method === "GET" ? "fetch" : "attach";
-  if (op === "get" && options.limit !== undefined) op = "query";
+  if (op === "get" && options.args !== undefined) op = "query";
   if (op === "get" && isPattern(path)) op = "matches";
   const given = Object.entries(options).filter(([name, value]) => name !== flag && value !== null);
   const call = { ...Object.fromEntries(given), op, path, labels: segments.length > 1 || undefined };

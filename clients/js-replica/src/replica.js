@@ -229,9 +229,7 @@ export class Replica extends DocumentStore {
     const outcome = { removed: 0, changed: 0 };
     for (let after; ; ) {
       /** @type {{ json: import("./client/queries.js").Found, revision: string }} */
-      const { json: found, revision } = await this.#endpoint.json(this._url(pattern), { query: { ...query, after, count: !after }, signal, isInTurn: true });
-      // With a misspelt field, `!=` matches every record.
-      if (found.count && found.notes.length > 0) throw new DhlrsError("invalid", `nothing was removed, because ${found.notes[0]}`);
+      const { json: found, revision } = await this.#endpoint.json(this._url(pattern), { query: { ...query, after, count: !after, removes: true }, signal, isInTurn: true });
       const removals = found.rows.map(({ path }) =>
         this.#endpoint.json(this._url(path), { method: "DELETE", headers: { "If-Match": revision }, signal }).then(
           () => outcome.removed++,

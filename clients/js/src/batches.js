@@ -117,7 +117,7 @@ export class Batches {
       if (json[at] === null) return call.resolve(this.#alone(call));
       const { status, body, revision = "", notes } = json[at];
       if (notes) warnOfNotes(notes);
-      if (status < 300) call.resolve({ json: body, revision, leader, notes });
+      if (status < 300) call.resolve({ json: body, revision, leader });
       else call.reject(new DhlrsError(body.error.kind, body.error.message, { hint: body.error.hint, status }));
     });
   }

@@ -117,12 +117,12 @@ export class DocumentStore {
    * @template [T=any]
    * @param {Path} [path]
    * @param {GetOptions} [options]
-   * @returns {Promise<{ value: Stated<T>, revision: string, notes?: import("./warnings.js").Note[] } | undefined>}
+   * @returns {Promise<{ value: Stated<T>, revision: string } | undefined>}
    */
   async read(path = "", { at, reach, signal, ...others } = {}) {
     refuseQuery(others);
     const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
-    return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
+    return found && { value: decode(found.json), revision: found.revision };
   }
 
   /**
@@ -140,7 +140,7 @@ export class DocumentStore {
   /** @type {(pattern: string, options: Query & ReadOptions, callers?: Caller[]) => Promise<Found>} */
   async #query(pattern, { signal, ...query }, callers) {
     const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal, callers });
-    return foundOf(json, revision, { ...query, pattern });
+    return foundOf(json, revision, pattern);
   }
 
   /**
@@ -605,7 +605,7 @@ export class DocumentStore {
     return {
       isQuery,
       events: (signal) => this.#streams.events(withQuery(this._url(path), options), { signal, onConnection }),
-      value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, { ...query, pattern }) : decode(this.#nodes.parse(data))),
+      value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, pattern) : decode(this.#nodes.parse(data))),
       read: (signal) => (isQuery ? this.query(pattern, { ...query, signal }) : this.get(path, { signal })),
     };
   }

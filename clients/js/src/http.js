@@ -86,7 +86,7 @@ export class Http {
   /**
    * @param {string} path
    * @param {Request} request
-   * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string, notes?: import("./warnings.js").Note[] }>}
+   * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
    */
   json(path, request, parse = parseTyped) {
     const { body } = request;
@@ -96,7 +96,6 @@ export class Http {
       revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
       leader: response.headers.get("Dhlrs-Leader") ?? undefined,
       incompleteUntil: response.headers.get("Dhlrs-Incomplete-Until") ?? undefined,
-      notes: notesOf(response),
     }));
   }
 
@@ -140,8 +139,8 @@ export class Http {
         mayHaveActed &&= answer.status !== 401;
         return answer;
       }, { isRepeatable, isWrite, signal: stop.signal, callers });
-      if (response.status === 404) notesOf(response);
       if (!response.ok) throw await refusalOf(response, isWrite);
+      warnOfNotes(JSON.parse(response.headers.get("Dhlrs-Notes") ?? "[]"));
       return await read(response);
     } catch (cause) {
       if (cause instanceof DhlrsError && cause.status !== null) throw cause;
@@ -256,15 +255,4 @@ async function textOf({ body, wholeText }, bytesMax) {
 export function tooLarge(bytesMax) {
   const hint = "read less at once, or raise the client's `answerBytesMax`";
   return new DhlrsError("too_large", `the answer has more than ${bytesMax} bytes`, { hint });
-}
-
-/**
- * Returns the notes of a read, and warns of them.
- *
- * @type {(response: Reply) => import("./warnings.js").Note[] | undefined}
- */
-function notesOf(response) {
-  const notes = JSON.parse(response.headers.get("Dhlrs-Notes") ?? "null") ?? undefined;
-  warnOfNotes(notes);
-  return notes;
 }

@@ -1,7 +1,7 @@
 // The options and results of queries.
 
 import { decode, formatDocument } from "./documents.js";
-import { warn, warnOfQueryNotes } from "./warnings.js";
+import { warnOfQueryNotes } from "./warnings.js";
 
 /**
  * @typedef {object} Query
@@ -9,7 +9,7 @@ import { warn, warnOfQueryNotes } from "./warnings.js";
  * @property {Record<string, unknown>} [args] The values of its `$names`. They never become syntax.
  * @property {string} [sort] Fields or expressions, with commas between them.
  * @property {boolean} [desc]
- * @property {number} [limit] Up to 10,000. The default is 1,000, with a warning if more match.
+ * @property {number} [limit] Up to 10,000. Without it, a query returns all matches, and fails beyond 10,000.
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
@@ -28,25 +28,23 @@ import { warn, warnOfQueryNotes } from "./warnings.js";
  * @property {string} revision
  */
 
-/** The rows of a result without a `limit`. */
+/** The default page size of `queryAll`. */
 export const ROWS = 1_000;
 
 /** @param {Query} query */
-export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, ...unknown }) {
+export function optionsOf({ where, args, sort, desc, limit, fields, count, after, ...unknown }) {
   // A misspelt `where` would find every record.
   for (const name of Object.keys(unknown)) if (name !== "files") throw new TypeError(`${name} is not an option of a query`);
-  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
+  // `args` is always sent, because a pattern without any option is not a query.
+  return { where, args: formatDocument(args ?? {}), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
 }
 
 /**
- * The result in an answer. It warns if the result is cut, and the caller has given neither a limit nor a cursor.
+ * The result in an answer.
  *
- * @type {(json: any, revision: string, asked: Query & { pattern: string }) => Found}
+ * @type {(json: any, revision: string, pattern: string) => Found}
  */
-export function foundOf(json, revision, { pattern, limit, after }) {
-  if (json.more && limit === undefined && !after) {
-    warn(`more records match \`${pattern}\` than fit in one result (${ROWS} by default): give a \`limit\`, or read all with \`queryAll\``);
-  }
+export function foundOf(json, revision, pattern) {
   warnOfQueryNotes(pattern, json);
   return { ...decode(json), revision };
 }

@@ -23,7 +23,7 @@ export function warn(message, key = message) {
  * A node's note on a likely mistake.
  *
  * @typedef {object} Note
- * @property {string} kind A stable name, such as `dotted_label`.
+ * @property {string} kind A stable name, such as `unknown_field`.
  * @property {string} path The bag node that the note is about.
  * @property {string} message
  * @property {string} hint What to do instead.

@@ -18,16 +18,11 @@ async function first(values) {
   for await (const value of values) return value;
 }
 
-test("a result tells whether more rows exist, and the default limit warns", async (t) => {
-  const warnings = warningsOf(t);
-  const { after } = await store.query("seats.*", { limit: 1 });
+test("a result without a limit is whole, and any other tells whether more rows exist", async () => {
   for (const ask of [(query) => store.query("seats.*", query), (query) => first(store.follow("*.*", query))]) {
-    assert.equal((await ask({ where: "$value < 7" })).more, false);
     assert.equal((await ask({ limit: 7 })).more, true);
-    assert.equal((await store.query("seats.*", { after })).more, true);
-    assert.deepEqual(warnings, []);
-    assert.equal((await ask()).more, true);
-    assert.match(warnings.pop(), /more records match.*queryAll/);
+    const { rows, more } = await ask();
+    assert.deepEqual([rows.length, more], [NUMBERS.length, false]);
   }
 });
 

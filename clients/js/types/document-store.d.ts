@@ -61,12 +61,11 @@ export class DocumentStore {
      * @template [T=any]
      * @param {Path} [path]
      * @param {GetOptions} [options]
-     * @returns {Promise<{ value: Stated<T>, revision: string, notes?: import("./warnings.js").Note[] } | undefined>}
+     * @returns {Promise<{ value: Stated<T>, revision: string } | undefined>}
      */
     read<T = any>(path?: Path, { at, reach, signal, ...others }?: GetOptions): Promise<{
         value: Stated<T>;
         revision: string;
-        notes?: import("./warnings.js").Note[];
     } | undefined>;
     /**
      * The records at a pattern such as `orders.*`, at one revision.

@@ -59,14 +59,13 @@ export class Http {
     /**
      * @param {string} path
      * @param {Request} request
-     * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string, notes?: import("./warnings.js").Note[] }>}
+     * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
      */
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
         json: any;
         revision: string;
         leader?: string;
         incompleteUntil?: string;
-        notes?: import("./warnings.js").Note[];
     }>;
     /**
      * Sends a request once. The timeout covers `read`.

@@ -18,7 +18,6 @@ export class Nodes {
         revision: string;
         leader?: string;
         incompleteUntil?: string;
-        notes?: import("./warnings.js").Note[];
     }>;
     send<T>(path: string, request: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;

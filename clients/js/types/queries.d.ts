@@ -3,24 +3,22 @@
 /** @param {Query} query */
 export function optionsOf({ where, args, sort, desc, limit, fields, count, after, ...unknown }: Query): {
     where: string | undefined;
-    args: string | undefined;
+    args: string;
     sort: string | undefined;
     desc: boolean | undefined;
-    limit: number;
+    limit: number | undefined;
     fields: string | undefined;
     count: boolean | undefined;
     after: string | undefined;
 };
-export function foundOf(json: any, revision: string, asked: Query & {
-    pattern: string;
-}): Found;
+export function foundOf(json: any, revision: string, pattern: string): Found;
 /**
  * @typedef {object} Query
  * @property {string} [where] An expression, such as `total > $least`.
  * @property {Record<string, unknown>} [args] The values of its `$names`. They never become syntax.
  * @property {string} [sort] Fields or expressions, with commas between them.
  * @property {boolean} [desc]
- * @property {number} [limit] Up to 10,000. The default is 1,000, with a warning if more match.
+ * @property {number} [limit] Up to 10,000. Without it, a query returns all matches, and fails beyond 10,000.
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
@@ -37,7 +35,7 @@ export function foundOf(json: any, revision: string, asked: Query & {
  * @property {import("./warnings.js").Note[]} [note_details] The same notes with their kinds, if there are any.
  * @property {string} revision
  */
-/** The rows of a result without a `limit`. */
+/** The default page size of `queryAll`. */
 export const ROWS: 1000;
 export type Query = {
     /**
@@ -54,7 +52,7 @@ export type Query = {
     sort?: string | undefined;
     desc?: boolean | undefined;
     /**
-     * Up to 10,000. The default is 1,000, with a warning if more match.
+     * Up to 10,000. Without it, a query returns all matches, and fails beyond 10,000.
      */
     limit?: number | undefined;
     /**

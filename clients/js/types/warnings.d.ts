@@ -11,7 +11,7 @@ export function warn(message: string, key?: string): void;
  * A node's note on a likely mistake.
  *
  * @typedef {object} Note
- * @property {string} kind A stable name, such as `dotted_label`.
+ * @property {string} kind A stable name, such as `unknown_field`.
  * @property {string} path The bag node that the note is about.
  * @property {string} message
  * @property {string} hint What to do instead.
@@ -31,7 +31,7 @@ export function warnOfQueryNotes(pattern: string, answer: {
  */
 export type Note = {
     /**
-     * A stable name, such as `dotted_label`.
+     * A stable name, such as `unknown_field`.
      */
     kind: string;
     /**

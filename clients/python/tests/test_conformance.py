@@ -51,7 +51,6 @@ def execute(store, op, path=None, value=None, gives=None, **options):
         "has_deadline": lambda: store.time_to_live(path) is not None,
     }
     notes = {
-        "get": lambda: store.read(path).notes,
         "append": lambda: store.append(path, value, **options).revision.notes,
         "query": lambda: store.query(path, **options).note_details,
     }

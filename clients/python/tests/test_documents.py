@@ -279,7 +279,7 @@ class Lists(Case):
             store.set("large", large)
         store.set("large", large, parts=True)
         with self.assertRaisesRegex(dhlrs.Error, "too_large"):
-            store.set("large", [*large, "x" * 300_000], parts=True)
+            store.set("large", [*large, "x" * 600_000], parts=True)
         self.assertEqual(store.get("large"), large)
 
 

@@ -16,24 +16,17 @@ class CutResults(NodeCase):
         super().setUp()
         self.store.set("parcels", {f"p{number}": number for number in range(PARCELS)})
 
-    def test_only_a_cut_by_the_default_limit_warns(self):
-        with self.assertLogs("dhlrs") as logs:
-            first = self.store.query("parcels.*")
-        self.assertRegex(logs.output[0], "after 1000 records.*query_all")
-        self.assertTrue(first.more)
-        with self.assertNoLogs("dhlrs"):
-            self.assertTrue(self.store.query("parcels.*", limit=1_000).more)
-            self.assertTrue(self.store.query("parcels.*", after=first.after).more)
-            self.assertFalse(self.store.query("parcels.*", where="$value < 1000").more)
+    def test_a_query_without_a_limit_is_whole(self):
+        for found in (self.store.query("parcels.*"), next(self.store.follow("parcels.*"))):
+            self.assertEqual((len(found.rows), found.more), (PARCELS, False))
+        self.assertTrue(self.store.query("parcels.*", limit=1_000).more)
 
-    def test_a_live_result_says_whether_more_exist_and_warns_once(self):
-        results = self.store.follow("parcels.*", where="$value <= 1001")
-        with self.assertLogs("dhlrs") as logs:
-            for label in ("p0", "p1001"):
-                self.assertTrue(next(results).more)
-                self.store.remove(["parcels", label])
-            self.assertFalse(next(results).more)
-        self.assertEqual(len(logs.output), 1)
+    def test_a_live_result_says_whether_more_exist(self):
+        results = self.store.follow("parcels.*", where="$value <= 1001", limit=1_000)
+        for label in ("p0", "p1001"):
+            self.assertTrue(next(results).more)
+            self.store.remove(["parcels", label])
+        self.assertFalse(next(results).more)
 
     def test_query_all_yields_each_record_in_order(self):
         async def downwards():

@@ -7,7 +7,7 @@ use triomphe::Arc;
 use crate::{Decimal, Text, Timestamp, ValueError, ValueErrorKind};
 
 /// The maximum length in bytes of a string or of [`Bytes`], and the maximum encoded size of any other value.
-pub const VALUE_BYTES_MAX: usize = 256 * 1024;
+pub const VALUE_BYTES_MAX: usize = 500 * 1024;
 /// The maximum number of items a [`List`] may have.
 pub const LIST_ITEMS_MAX: usize = 4096;
 

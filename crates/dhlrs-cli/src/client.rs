@@ -24,6 +24,7 @@ use crate::command::{ClientArgs, URL_VARIABLE, named_url};
 use crate::error::refusal::is_broker;
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
+use crate::output::progress::show_waiting;
 use crate::values::target::{NODE_NAME_HINT, PathTarget, StoreTarget};
 
 /// The time allowed for closing the connection gracefully.
@@ -63,6 +64,7 @@ impl Client {
         let begun = Instant::now();
         let mut builder = Node::builder(name()?)
             .client(true)
+            .patience(args.timeout, show_waiting)
             .identity(identity(args, json)?);
         let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {

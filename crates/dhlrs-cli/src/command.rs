@@ -179,7 +179,9 @@ pub enum Command {
     #[command(after_help = examples::STATUS)]
     Status(LookArgs),
     /// Waits until a node responds, or until a bag node exists or has a given value
-    #[command(after_help = examples::WAIT)]
+    #[command(after_help = examples::WAIT, mut_arg("timeout", |arg| {
+        arg.help("Gives up after this time in total, e.g. 500ms, 5s, 2m")
+    }))]
     Wait(WaitArgs),
     /// Prints a replica's state hash and replication progress, and its peers' progress
     #[command(after_help = examples::FEEDS)]

@@ -95,6 +95,12 @@ impl Engine {
         step.run(input, turn);
     }
 
+    /// Lets the calls that wait for a neighbour time out no earlier than this monotonic time in ms. Returns whether there
+    /// are any.
+    pub fn prolong_calls(&mut self, until_ms: u64) -> bool {
+        self.requests.pending.prolong_remote_calls(until_ms) | self.writer.prolong(until_ms)
+    }
+
     /// Returns the monotonic time in ms at which [`Input::Tick`](crate::Input::Tick) is due. `None`: no tick is due.
     /// Early and extra ticks are harmless.
     #[must_use]

@@ -69,6 +69,7 @@ pub use peers::relaying::Relaying;
 pub use port::{CallId, Input, Output, ToTopic, Turn, Write};
 pub use replication::topic_sync::checkpoints::checkpoint_records;
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
+pub use requests::dispatch::PROLONGED_MS_MAX;
 pub use requests::pending::PENDING_OF_PEER_MAX;
 
 pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};

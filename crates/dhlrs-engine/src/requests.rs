@@ -8,7 +8,7 @@ mod access;
 mod answers;
 mod bulk;
 mod decisions;
-mod dispatch;
+pub(crate) mod dispatch;
 mod failover;
 mod inbound;
 mod last_request;
@@ -37,7 +37,7 @@ use crate::stores::Stores;
 
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
-    pending: PendingTable,
+    pub(crate) pending: PendingTable,
     pub(crate) probes: Probes,
     events: VecDeque<Event>,
     pub(crate) last: LastRequest,

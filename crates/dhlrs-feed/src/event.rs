@@ -20,7 +20,7 @@ use crate::{EventError, FeedId, TreeOp};
 /// The maximum size in bytes of an encoded event.
 pub const EVENT_BYTES_MAX: usize = 512 * 1024;
 /// The maximum number of events of one transaction.
-pub const TRANSACTION_EVENTS_MAX: usize = 4096;
+pub const TRANSACTION_EVENTS_MAX: usize = 20_480;
 /// The maximum number of dependencies of one event.
 pub const DEPS_MAX: usize = 16_384;
 /// The maximum number of bytes in a [`Payload::Other`].

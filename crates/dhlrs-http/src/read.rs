@@ -10,7 +10,7 @@ use std::io::Write;
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use dhlrs_bag::formats::{
     JsonDocumentWriter, TypedJsonWriter, append_document, attributes_to_json,
 };
@@ -21,7 +21,7 @@ use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, Selection, View};
+use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 
 use crate::access::check_whole_store;
@@ -73,8 +73,6 @@ pub(crate) struct Document {
     pub(crate) json: Spool,
     pub(crate) revision: Revision,
     pub(crate) is_there: bool,
-    /// The notes that `json` does not contain.
-    pub(crate) notes: Vec<Note>,
 }
 
 /// The options of a read.
@@ -160,9 +158,8 @@ pub(crate) async fn get(
     )
     .await?;
     if !found.is_there {
-        return Ok(with_notes(missing(target).into_response(), &found.notes));
+        return Err(missing(target));
     }
-    found.notes.extend(note);
     let tag = Tag {
         revision: found.revision,
         hash: &found.json.hash()?,
@@ -171,7 +168,7 @@ pub(crate) async fn get(
         Some(answer) => Ok(answer),
         None => Ok(tag.put_on(with_notes(
             answer(StatusCode::OK, JSON, found.json.into_body()),
-            &found.notes,
+            note.as_slice(),
         ))),
     }
 }
@@ -193,12 +190,9 @@ pub(crate) async fn document(
             let search = search.clone().preferring_json();
             return search::document(search.ask().await?, reader, json);
         }
-        let mut notes = Vec::new();
         let (revision, is_there) = match &target.selection {
-            Selection::Path(path) => tree(&store, path, reader, &mut json, &mut notes).await?,
-            Selection::Pattern(pattern) => {
-                (matches(&store, pattern, &mut json, &mut notes).await?, true)
-            }
+            Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
+            Selection::Pattern(pattern) => (matches(&store, pattern, &mut json).await?, true),
         };
         if !is_there {
             json.write_all(b"null")?;
@@ -206,7 +200,6 @@ pub(crate) async fn document(
         Ok(Document {
             json,
             revision,
-            notes,
             is_there,
         })
     };
@@ -224,7 +217,6 @@ async fn tree(
         ..
     }: &Reader,
     out: &mut Spool,
-    notes: &mut Vec<Note>,
 ) -> Result<(Revision, bool), Failure> {
     if form == Form::Document
         && view == View::Resolve
@@ -235,6 +227,11 @@ async fn tree(
         out.write_all(&json)?;
         return Ok((revision, true));
     }
+    // The typed form shows the resolvers themselves.
+    let view = match (form, view) {
+        (Form::Typed, View::Resolve) => View::Listing,
+        _ => view,
+    };
     let read = at
         .into_iter()
         .fold(store.read(path).view(view), ReadBuilder::at);
@@ -245,7 +242,6 @@ async fn tree(
     }
     .await?;
     let revision = rows.revision();
-    notes.extend_from_slice(rows.notes());
     if shows_items {
         let writer = ItemWriter { rows, out };
         return writer.list().await.map(|()| (revision, true));
@@ -345,10 +341,8 @@ async fn matches(
     store: &StoreHandle,
     pattern: &Pattern,
     out: &mut Spool,
-    notes: &mut Vec<Note>,
 ) -> Result<Revision, Failure> {
     let mut rows = store.query(pattern).await?;
-    notes.extend_from_slice(rows.notes());
     let mut comma = "";
     out.write_all(b"[")?;
     while let Some(row) = rows.next().await? {

@@ -3,9 +3,6 @@
 use dhlrs_wire::{Note, Search, Searched};
 use serde_json::json;
 
-/// The default limit of a query.
-pub const DEFAULT_RECORDS_MAX: u32 = 1_000;
-
 /// Prepares a search so that its result reveals whether more records match. The returned function extracts this flag.
 ///
 /// A response with a limit of 0 has no cursor, so such a search counts the matches instead. The returned function

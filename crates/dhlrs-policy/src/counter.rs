@@ -3,9 +3,10 @@
 
 mod running_total;
 
-use dhlrs_bag::{Bytes, List, VALUE_BYTES_MAX, Value};
+use dhlrs_bag::{Bytes, List, Value};
 
 pub use self::running_total::RunningCount;
+use crate::functions::MERGED_BYTES_MAX;
 use crate::number::{Number, bounded_sum, exact_sum};
 use crate::{PolicyError, PolicyErrorKind, ShareFault, ShareLabel, ShareWriter, Sibling};
 
@@ -46,7 +47,7 @@ struct Start(Number, Vec<Listed>);
 impl Start {
     /// Parses a start value. Returns `None` if the share is malformed.
     fn of(value: &Value) -> Option<Self> {
-        let decoded = dhlrs_codec::decode(value.as_bytes()?, VALUE_BYTES_MAX);
+        let decoded = dhlrs_codec::decode(value.as_bytes()?, MERGED_BYTES_MAX);
         let (number, mut listed): (Value, Vec<Listed>) = decoded.ok()?;
         if !listed.iter().all(|(.., total)| Number::of(total).is_some()) {
             return None;
@@ -174,9 +175,9 @@ impl<'a> Counter<'a> {
         let listed = self.tallies.iter();
         let listed = listed.map(|(id, own)| (id.to_be_bytes(), own.adds, own.total));
         let listed: Vec<_> = listed.collect();
-        let bytes = dhlrs_codec::encode(&(number, &listed), VALUE_BYTES_MAX).map_err(|_| {
+        let bytes = dhlrs_codec::encode(&(number, &listed), MERGED_BYTES_MAX).map_err(|_| {
             let message = format!(
-                "cannot overwrite the counter: the list of its {} per-writer totals exceeds {VALUE_BYTES_MAX} bytes; \
+                "cannot overwrite the counter: the list of its {} per-writer totals exceeds {MERGED_BYTES_MAX} bytes; \
                  remove the counter first",
                 listed.len()
             );
@@ -253,7 +254,7 @@ impl MovedAdds {
     #[must_use]
     pub fn restate(&self, start: &Value) -> Option<Value> {
         let (number, mut listed): (Value, Vec<Listed>) =
-            dhlrs_codec::decode(start.as_bytes()?, VALUE_BYTES_MAX).ok()?;
+            dhlrs_codec::decode(start.as_bytes()?, MERGED_BYTES_MAX).ok()?;
         let (_, adds, total) = listed
             .iter_mut()
             .find(|(id, ..)| *id == self.from.to_be_bytes())?;
@@ -263,7 +264,7 @@ impl MovedAdds {
         }
         listed.extend(self.to.iter().cloned());
         Some(Value::Bytes(Bytes::new(
-            &dhlrs_codec::encode(&(number, listed), VALUE_BYTES_MAX).ok()?,
+            &dhlrs_codec::encode(&(number, listed), MERGED_BYTES_MAX).ok()?,
         )))
     }
 }

@@ -133,6 +133,10 @@ impl fmt::Debug for Policies {
     }
 }
 
+/// The maximum size in bytes of a merged value, unless one of its inputs is larger. It must never change: signed state
+/// hashes cover the trees that stored events have produced under this limit.
+pub(crate) const MERGED_BYTES_MAX: usize = 256 * 1024;
+
 /// Calls a merge function. Returns `None` if the function returned no result, panicked, or returned a value above the
 /// size limit.
 pub(crate) fn call(
@@ -140,12 +144,27 @@ pub(crate) fn call(
     values: &[Sibling],
 ) -> Option<Value> {
     let result = catch_unwind(AssertUnwindSafe(|| function(values))).ok()??;
-    let bytes = match &result {
+    (size_of_value(&result) <= merged_bytes_max(values)).then_some(result)
+}
+
+/// Returns the maximum size in bytes of the result of merging these values.
+pub(crate) fn merged_bytes_max(values: &[Sibling]) -> usize {
+    let has_large = values
+        .iter()
+        .any(|own| size_of_value(&own.value) > MERGED_BYTES_MAX);
+    if has_large {
+        VALUE_BYTES_MAX
+    } else {
+        MERGED_BYTES_MAX
+    }
+}
+
+fn size_of_value(value: &Value) -> usize {
+    match value {
         Value::Text(text) => text.len(),
         Value::Bytes(bytes) => bytes.as_slice().len(),
         other => other.encoded_bytes(),
-    };
-    (bytes <= VALUE_BYTES_MAX).then_some(result)
+    }
 }
 
 /// Drops each value that equals an earlier one. Costs O(n log n).

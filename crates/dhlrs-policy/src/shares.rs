@@ -1,7 +1,7 @@
 //! The shares of one bag node, each of which is one writer's part of the value. Merges the shares, and computes the
 //! writes for a `set` or a counter increment.
 
-use dhlrs_bag::{LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
+use dhlrs_bag::{LIST_ITEMS_MAX, List, Value};
 
 use crate::counter::{Counter, RunningCount};
 use crate::functions::{call, distinct};
@@ -253,9 +253,10 @@ fn conflict_list(values: &[Sibling]) -> Value {
         items.unwrap_or(std::slice::from_ref(&own.value))
     });
     let mut bytes = LIST_HEAD_BYTES_MAX;
+    let bytes_max = crate::functions::merged_bytes_max(values);
     let newest = items.rev().take(LIST_ITEMS_MAX).take_while(|item| {
         bytes += item.encoded_bytes();
-        bytes <= VALUE_BYTES_MAX
+        bytes <= bytes_max
     });
     let mut items: Vec<Value> = newest.cloned().collect();
     items.reverse();

@@ -53,7 +53,7 @@ pub use compaction::mark_trial::MarkTrial;
 pub use compaction::traces::Divergence;
 #[doc(hidden)]
 pub use comparison::MissingWrite;
-pub use edits::attempt::{Attempt, TRANSACTION_BYTES_MAX};
+pub use edits::attempt::{Attempt, PART_EVENTS_MAX, TRANSACTION_BYTES_MAX};
 #[doc(hidden)]
 pub use edits::replacements::Replacements;
 pub use error::{CheckpointError, CheckpointErrorKind, IntentError, IntentErrorKind};

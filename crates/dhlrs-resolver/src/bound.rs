@@ -6,8 +6,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use dhlrs_bag::{BagNode, Branch, BranchBuilder, Content, Edit, NodeId, Op, Row, Tree, Value};
-use dhlrs_path::Path;
+use dhlrs_bag::{
+    BagNode, Branch, BranchBuilder, Content, Edit, NodeId, Op, Row, Tree, Value, marks,
+};
+use dhlrs_path::{Path, Step};
 
 use crate::{BINDINGS_MAX, Binding, Bindings, Slot, Source};
 
@@ -67,8 +69,42 @@ impl<'a> Bound<'a> {
         }
     }
 
+    /// Returns the path of a value that is not resolved yet, and that encloses a record's field or is one of its children.
+    pub fn unresolved_in(
+        self,
+        tree: &Tree,
+        record: BagNode<'_>,
+        mut field: &[Step<'_>],
+    ) -> Option<Path<'static>> {
+        let mut node = record;
+        while let Some((step, rest)) = field.split_first()
+            && let Some(child) = marks::child(node, step)
+        {
+            (node, field) = (child, rest);
+        }
+        let children = field
+            .is_empty()
+            .then(|| node.children())
+            .into_iter()
+            .flatten();
+        if let Some(node) = std::iter::once(node)
+            .chain(children)
+            .find(|node| self.is_unresolved(node))
+        {
+            return Some(node.path());
+        }
+        let mut path = (!self.bindings.is_empty()).then(|| node.path())?;
+        for step in field {
+            path = path.child(step.label()?).ok()?;
+            if self.of_missing_alone(tree, &path) {
+                return Some(path);
+            }
+        }
+        None
+    }
+
     /// Whether a bag node shows Null only because its resolver has not run.
-    pub fn is_unresolved(self, node: &BagNode<'_>) -> bool {
+    fn is_unresolved(self, node: &BagNode<'_>) -> bool {
         node.value() == Some(&Value::Null)
             && !node.has_overlay()
             && !node.is_overlay()

@@ -81,10 +81,10 @@ pub use output::{FlightId, Output, Read, Resolution};
 pub use registry::{RESOLVER_NAME_BYTES_MAX, RESOLVERS_MAX, Registry};
 pub use resolvers::Resolvers;
 pub use template::{ParseTemplateError, ParseTemplateErrorKind, TEMPLATE_BYTES_MAX, Template};
-pub use trail::NESTED_RESOLVERS_MAX;
+pub use trail::{DOCUMENT_RESOLVERS_MAX, NESTED_RESOLVERS_MAX};
 
 // For `dhlrs-tree` and `dhlrs-store`.
 #[doc(hidden)]
 pub use bound::{Bound, BoundWrite};
 #[doc(hidden)]
-pub use trail::{LazyNode, Trail, TrailError};
+pub use trail::{LazyDocument, LazyNode, Trail, TrailError};

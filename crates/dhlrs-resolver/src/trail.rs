@@ -1,5 +1,8 @@
 //! Follows a path through a tree, and further through the results of resolvers.
 
+mod below;
+
+pub use below::{DOCUMENT_RESOLVERS_MAX, LazyDocument};
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Bag, BagNode, Content, Edit, EditError, ResolverRef, Snapshot, Tree};
 use dhlrs_path::{ParsePathError, Path};
@@ -48,6 +51,8 @@ pub enum TrailError {
     Content(EditError),
     /// The resolver at this path exceeds [`NESTED_RESOLVERS_MAX`].
     Nested(Path<'static>),
+    /// The resolvers below this path are too many, or their results too large.
+    TooLarge(Path<'static>),
 }
 
 #[expect(clippy::missing_errors_doc, reason = "`TrailError` lists the cases")]
@@ -81,15 +86,10 @@ impl Trail {
             let node = self.tree.node(&prefix);
             let (place, slot, named) = if is_result {
                 let Some(node) = node else { break };
-                let Some(resolver) = node.resolver() else {
+                let Some(named) = inner_resolver(&node) else {
                     continue;
                 };
                 let place = self.path_of(&node)?;
-                // This value gets no overlay, because the enclosing result appears in the tree as a whole.
-                let named = ResolverRef {
-                    read_only: true,
-                    ..resolver.clone()
-                };
                 (place.clone(), Slot::Missing(place), Some(named))
             } else {
                 let Some(slot) = bound.slot_of(&self.tree, &prefix, node.as_ref()) else {
@@ -196,11 +196,26 @@ impl std::fmt::Display for TrailError {
                 "{place} cannot be resolved: its resolver is nested in the results of {NESTED_RESOLVERS_MAX} other \
                  resolvers, which is the limit for one read"
             ),
+            Self::TooLarge(path) => write!(
+                f,
+                "reading `{path}` needs more than {DOCUMENT_RESOLVERS_MAX} resolved values or {} MiB of them: read its \
+                 parts, or only its stored values",
+                below::DOCUMENT_RESULT_BYTES_MAX >> 20
+            ),
         }
     }
 }
 
 impl std::error::Error for TrailError {}
+
+/// Returns the resolver that a bag node of a result names.
+fn inner_resolver(node: &BagNode<'_>) -> Option<ResolverRef> {
+    // This value gets no overlay, because the enclosing result appears in the tree as a whole.
+    Some(ResolverRef {
+        read_only: true,
+        ..node.resolver()?.clone()
+    })
+}
 
 /// Whether the path steps leave their starting node. If so, the content of that node does not matter.
 fn comes_back(steps: &[String]) -> bool {

@@ -164,6 +164,8 @@ struct Checker<'a> {
     /// The types and fields of conclusions that copy a value with a threshold.
     readings: BTreeSet<(usize, usize)>,
     regexes: BTreeMap<Text, Regex>,
+    /// The bytes that remain for large regular expressions.
+    large_regex_bytes: usize,
     mistakes: Vec<Mistake>,
     warnings: Vec<Mistake>,
     unknown_zones: Vec<Mistake>,
@@ -183,6 +185,7 @@ impl<'a> Checker<'a> {
             calls: BTreeMap::new(),
             readings: BTreeSet::new(),
             regexes: BTreeMap::new(),
+            large_regex_bytes: crate::LARGE_REGEXES_BYTES_MAX,
             mistakes: Vec::new(),
             warnings: Vec::new(),
             unknown_zones: Vec::new(),

@@ -5,6 +5,7 @@ mod claims;
 mod field_path;
 mod lookup;
 mod mismatch;
+mod missing;
 mod order;
 mod strict;
 
@@ -13,6 +14,7 @@ use std::cell::{Cell, OnceCell};
 pub use check::{CheckedRecord, RecordCheck};
 pub use claims::ClaimCondition;
 use dhlrs_bag::{Attributes, BagNode, Timestamp, Value, marks};
+use dhlrs_path::Step;
 use field_path::{FieldPath, as_list};
 pub use lookup::{FieldTest, RecordField, value_order};
 use mismatch::Mismatch;
@@ -63,6 +65,10 @@ struct Named {
     /// The field's value in the current record, if the value had to be computed rather than read from the tree.
     computed: OnceCell<Value>,
     is_seen: bool,
+    /// Whether the current record's evaluation has read the field as null, or as a list.
+    is_doubtful: Cell<bool>,
+    /// Whether the formula says what a null in this field means.
+    expects_null: bool,
     /// The note about the field's first unusable value.
     note: OnceCell<String>,
 }
@@ -74,7 +80,7 @@ struct InRecord<'a> {
 
 impl Formula {
     /// Parses a formula. If `are_tests` is set, each expression must be boolean. Otherwise the expressions are sort
-    /// keys.
+    /// keys. Without `allows_large_regexes`, each regular expression must be cheap to compile and to keep.
     ///
     /// # Errors
     ///
@@ -84,6 +90,7 @@ impl Formula {
         arguments: &Attributes,
         now: Timestamp,
         are_tests: bool,
+        allows_large_regexes: bool,
     ) -> Result<Self, Mistake> {
         let subject = if are_tests {
             Subject::Filter
@@ -95,7 +102,8 @@ impl Formula {
             true => (SortOrder::default(), nodes),
             false => SortOrder::split(nodes),
         };
-        let expressions = crate::check::formulas::check(text, &nodes, &fields, are_tests)?;
+        let expressions =
+            crate::check::formulas::check(text, &nodes, &fields, are_tests, allows_large_regexes)?;
         let mut size_steps = 0;
         for expression in &expressions {
             expression.visit(&mut |part| {
@@ -106,7 +114,8 @@ impl Formula {
                 }
             });
         }
-        let fields = fields.into_iter().map(Named::new).collect();
+        let mut fields = Vec::from_iter(fields.into_iter().map(Named::new));
+        missing::mark_null_tests(&expressions, &mut fields);
         Ok(Self {
             samples: vec![OnceCell::new(); expressions.len()],
             expressions,
@@ -145,7 +154,15 @@ impl Formula {
             }
             values.push(value);
         }
-        formula.order.negate_numbers(values);
+    }
+
+    /// Returns the path in a record of each field that refers to a bag node. Its flag says whether the last evaluation
+    /// has read the field as null or as a list, and so may have met a value that is not resolved.
+    pub fn field_paths(&self) -> impl Iterator<Item = (&[Step<'static>], bool)> {
+        let fields = self.fields.iter();
+        fields
+            .filter(|field| field.path.attribute.is_none() && field.name != LABEL)
+            .map(|field| (&field.path.steps[..], field.is_doubtful.get()))
     }
 
     /// The order of the results of [`evaluate`](Self::evaluate).
@@ -190,6 +207,7 @@ impl Formula {
         *self.steps.get_mut() += self.size_steps as u64;
         for field in &mut self.fields {
             field.computed.take();
+            field.is_doubtful.set(false);
             field.is_seen = field.is_seen || field.value(record).is_some();
         }
         InRecord {
@@ -207,6 +225,8 @@ impl Named {
             name,
             computed: OnceCell::new(),
             is_seen: false,
+            is_doubtful: Cell::new(false),
+            expects_null: false,
             note: OnceCell::new(),
         }
     }
@@ -274,9 +294,11 @@ impl InRecord<'_> {
 impl Scope for InRecord<'_> {
     fn field(&self, field: Field) -> &Value {
         let Formula { fields, steps, .. } = self.formula;
-        let value = fields[field.index as usize]
-            .value(self.record)
-            .unwrap_or(&Value::Null);
+        let field = &fields[field.index as usize];
+        let value = field.value(self.record).unwrap_or(&Value::Null);
+        field
+            .is_doubtful
+            .set(value.is_null() || value.as_list().is_some());
         steps.set(steps.get() + steps_of(value) as u64);
         value
     }

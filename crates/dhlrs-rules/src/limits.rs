@@ -26,7 +26,13 @@ pub const EXPRESSION_DEPTH_MAX: usize = 32;
 pub const MISTAKES_MAX: usize = 50;
 
 /// The maximum memory of one compiled regular expression, in bytes.
-pub const REGEX_BYTES_MAX: usize = 256 * 1024;
+pub const REGEX_BYTES_MAX: usize = 16 << 20;
+
+/// A regular expression that needs more bytes is large. Each repetition of `\w` needs about 50 KiB.
+pub(crate) const SMALL_REGEX_BYTES_MAX: usize = 256 << 10;
+
+/// The maximum memory of the large regular expressions of a rule set or an expression, in bytes.
+pub const LARGE_REGEXES_BYTES_MAX: usize = 128 << 20;
 
 /// The maximum number of distinct regular expressions in a rule set.
 pub const REGEXES_MAX: usize = 200;

@@ -50,6 +50,10 @@ impl LazyValues {
         }
     }
 
+    pub(crate) fn registry(&self) -> &Registry {
+        self.resolvers.registry()
+    }
+
     pub(crate) fn bind(
         &mut self,
         pattern: Pattern,

@@ -12,7 +12,7 @@ use dhlrs_bag::{
 };
 use dhlrs_document::{Context, LabelSeed, check_dotted, plan};
 use dhlrs_path::{Dotted, Path, Pattern, Query};
-use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
+use dhlrs_resolver::{Call, LazyDocument, LazyNode, Output, Slot, Trail};
 use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Subscription, Triggers};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -27,7 +27,6 @@ pub struct ReactiveTree {
     lazy: LazyValues,
     /// The revisions that triggers and resolvers have not seen yet. Empty between calls.
     unseen: VecDeque<(Changes, Inside)>,
-    has_warned_of_unresolved: bool,
 }
 
 /// The end of a path.
@@ -48,14 +47,13 @@ impl ReactiveTree {
             triggers: Triggers::new(0),
             lazy: LazyValues::new(Box::new(clock)),
             unseen: VecDeque::new(),
-            has_warned_of_unresolved: false,
         }
     }
 
     /// Reads a value, or an attribute with `path?a`. The resolvers along the path run first. `None`: the target is missing.
     /// A bag has no value: read it with [`get_into`](Self::get_into).
     pub fn get(&mut self, path: &str) -> Result<Option<Value>, TreeError> {
-        let (tree, rest) = match self.find(&Path::parse_dotted(path)?)? {
+        let (tree, rest) = match self.find(&Path::parse_dotted(path)?, 0)? {
             Found::Missing => return Ok(None),
             Found::Value(value) => return Ok(Some(value)),
             Found::Node(tree, rest) => (tree, rest),
@@ -73,17 +71,16 @@ impl ReactiveTree {
 
     /// Reads a bag node and everything below it as a serde type. `None`: the target is missing or Null.
     ///
-    /// The resolvers along the path run first. A resolver further below does not run, and shows its cached value.
+    /// The resolvers along the path and below it run first.
     pub fn get_into<T: DeserializeOwned>(&mut self, path: &str) -> Result<Option<T>, TreeError> {
         let path = Path::parse_dotted(path)?;
-        let (tree, rest) = match self.find(&path)? {
+        let (tree, rest) = match self.find(&path, u16::MAX)? {
             Found::Missing | Found::Value(Value::Null) => return Ok(None),
             Found::Value(value) => {
                 return Ok(Some(value.to_type().map_err(|error| error.below(&path))?));
             }
             Found::Node(tree, rest) => (tree, rest),
         };
-        self.warn_of_unresolved(&path);
         let base = path.head(path.depth() - rest.depth());
         let node = tree
             .node(&rest)
@@ -138,8 +135,8 @@ impl ReactiveTree {
         Ok(())
     }
 
-    /// Calls `trigger` for each change of a path that matches a pattern, such as `window.width` or `orders.*.status`. The
-    /// trigger requests edits with [`Reactions::emit_here`]. Its failure is logged, and affects no other call.
+    /// Calls `trigger` for each change at or below a path that matches a pattern, such as `window` or `orders.*.status`.
+    /// The trigger requests edits with [`Reactions::emit_here`]. Its failure is logged, and affects no other call.
     ///
     /// A number in the pattern is a label. If it is a position in an existing list, the pattern is refused.
     pub fn on(
@@ -183,7 +180,7 @@ impl ReactiveTree {
         &self.bag
     }
 
-    fn find(&mut self, path: &Path<'_>) -> Result<Found, TreeError> {
+    fn find(&mut self, path: &Path<'_>, levels: u16) -> Result<Found, TreeError> {
         check_dotted(&self.bag, path, &[], false).map_err(TreeError::refused)?;
         let failed = |error| TreeError::new(TreeErrorKind::Resolver, error);
         let mut trail = Trail::new(self.bag.snapshot(), path);
@@ -191,12 +188,7 @@ impl ReactiveTree {
             .next_resolver(self.lazy.bound(), |_| false)
             .map_err(failed)?
         {
-            let result = self.read(&lazy).map_err(|error| {
-                TreeError::new(
-                    TreeErrorKind::Resolver,
-                    format!("{} cannot be resolved: {error}", lazy.place),
-                )
-            })?;
+            let result = self.read(&lazy)?;
             if let Content::Value(value) = &*result
                 && trail.ends_at(&lazy)
             {
@@ -204,6 +196,22 @@ impl ReactiveTree {
             }
             trail = trail.enter(&lazy, &result).map_err(failed)?;
         }
+        let mut document =
+            LazyDocument::new(trail, levels, self.lazy.registry()).map_err(failed)?;
+        loop {
+            let mut results = Vec::new();
+            for lazy in document
+                .resolvers(self.lazy.bound(), |_| false)
+                .map_err(failed)?
+            {
+                results.push((lazy.place.clone(), self.read(&lazy)?));
+            }
+            if results.is_empty() {
+                break;
+            }
+            document.fill(results).map_err(failed)?;
+        }
+        let trail = document.trail;
         let rest = trail.rest().map_err(failed)?;
         match path.query() {
             None if let Some((_, item)) = marks::scalar_at(&trail.tree, &rest) => {
@@ -214,40 +222,20 @@ impl ReactiveTree {
         }
     }
 
-    fn read(&mut self, lazy: &LazyNode<'_>) -> Result<Arc<Content>, ResolveError> {
+    fn read(&mut self, lazy: &LazyNode<'_>) -> Result<Arc<Content>, TreeError> {
+        let failed = |error| {
+            let message = format!("{} cannot be resolved: {error}", lazy.place);
+            TreeError::new(TreeErrorKind::Resolver, message)
+        };
         let mut outputs = Vec::new();
         let begun = self.lazy.begin(&self.bag, lazy, &mut outputs);
         // Triggers see an outdated value go before its resolver runs.
         self.show(std::mem::take(&mut outputs));
         self.notify();
-        let result = self.lazy.finish(begun?, &mut outputs);
+        let result = self.lazy.finish(begun.map_err(failed)?, &mut outputs);
         self.show(outputs);
         self.notify();
-        result
-    }
-
-    fn warn_of_unresolved(&mut self, read: &Path<'_>) {
-        let bound = self.lazy.bound();
-        if self.has_warned_of_unresolved || bound.bindings.is_empty() {
-            return;
-        }
-        let stored = self.bag.node(read).into_iter().flat_map(|top| top.walk());
-        let stored = stored
-            .filter(|visited| bound.is_unresolved(&visited.node))
-            .map(|visited| visited.node.path());
-        let missing = bound
-            .bindings
-            .iter()
-            .filter_map(|binding| Some(binding.pattern().as_path()?.into_owned()));
-        let missing = missing.filter(|path| {
-            path != read && path.starts_with(read) && bound.of_missing_alone(&self.bag, path)
-        });
-        if let Some(path) = stored.chain(missing).next() {
-            self.has_warned_of_unresolved = true;
-            tracing::warn!(
-                "`{read}` was read without values that are not resolved yet, such as `{path}`: read that path first to resolve it"
-            );
-        }
+        result.map_err(failed)
     }
 
     fn apply(&mut self, guarded: &GuardedEdit, meta: Meta) -> Result<(), TreeError> {

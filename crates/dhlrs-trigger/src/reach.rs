@@ -75,6 +75,8 @@ pub(crate) fn bags(change: &Change) -> impl Iterator<Item = &NodeId> {
 pub struct Selector {
     target: Target,
     kinds: Kinds,
+    /// The pattern of the target's matches and their descendants. `None`: the target alone decides.
+    subtrees: Option<Pattern>,
 }
 
 impl Selector {
@@ -83,6 +85,35 @@ impl Selector {
         Self {
             target: target.into(),
             kinds,
+            subtrees: None,
+        }
+    }
+
+    /// Also selects the changes inside the matches of a pattern, unchanged. A pattern with wildcards and chosen kinds
+    /// stays exact, so that the inserts of `orders.*` are new orders.
+    #[must_use]
+    pub fn with_descendants(mut self) -> Self {
+        if let Target::Pattern(pattern) = &self.target
+            && pattern.query().is_none()
+            && (self.kinds == Kinds::ALL || pattern.as_path().is_some())
+        {
+            let steps = Vec::from_iter(pattern.step_texts().chain(["**"]));
+            let subtrees = Pattern::parse(&steps.join(".")).ok();
+            self.subtrees = subtrees.filter(|subtrees| subtrees != pattern);
+        }
+        self
+    }
+
+    /// Returns a target that every selected change reaches, for an index of subscribers.
+    pub fn scope(&self) -> Target {
+        match &self.target {
+            Target::Pattern(pattern) => self
+                .subtrees
+                .as_ref()
+                .unwrap_or(pattern)
+                .without_query()
+                .into(),
+            followed => followed.clone(),
         }
     }
 
@@ -112,7 +143,17 @@ impl Selector {
             return Ok(());
         };
         let wants = |change: &Change| self.wants(change, changes.transaction);
-        tell(pattern, change, at, inside, wants, told)
+        let first = told.changes.len();
+        tell(pattern, change, at, inside, wants, told)?;
+        let is_told = |own: &Cow<'_, Change>| matches!(own, Cow::Borrowed(_));
+        if let Some(subtrees) = &self.subtrees
+            && paths(change).any(|path| subtrees.matches_path(path) && !pattern.matches_path(path))
+            && wants(change)
+            && !told.changes[first..].iter().any(is_told)
+        {
+            told.changes.insert(first, Cow::Borrowed(change));
+        }
+        Ok(())
     }
 
     /// Returns whether a change that reaches the target has a selected kind, and matches the target's attribute query,
@@ -137,7 +178,7 @@ impl Selector {
         let reached = match &self.target {
             // Each matching node in a branch is reported as a separate change, with its own kind.
             Target::Pattern(pattern) if touches_below(change) => {
-                let pattern = pattern.without_query();
+                let pattern = self.subtrees.as_ref().unwrap_or(pattern).without_query();
                 return paths(change).any(|path| pattern.intersects_subtree(path));
             }
             Target::Pattern(_) => self.reaches(change),
@@ -175,7 +216,8 @@ impl Selector {
         let below = touches_below(change);
         match &self.target {
             Target::Pattern(pattern) => {
-                touches_attributes(pattern, change) && touches(pattern, change)
+                touches_attributes(pattern, change)
+                    && touches(self.subtrees.as_ref().unwrap_or(pattern), change)
             }
             Target::Node(place) => {
                 place.id == change.id || below && place.ancestors.contains(&change.id)

@@ -39,7 +39,8 @@ impl Place {
 /// branch, the subscriber gets that event once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
-    /// All matching paths in the tree. With a query, the specified attributes at those paths.
+    /// All matching paths in the tree, and their descendants. With wildcards and chosen [kinds](Subscription::kinds), only
+    /// the matching paths. With a query, the specified attributes at those paths.
     Pattern(Pattern),
     /// Only this node. The subscription follows it when it moves.
     Node(Place),

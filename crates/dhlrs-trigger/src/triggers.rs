@@ -139,18 +139,15 @@ impl Triggers {
             kinds,
             tree,
         } = subscription;
+        let selector = Selector::new(target, kinds).with_descendants();
         if tree {
-            self.tree_readers
-                .insert(key, Selector::new(target.clone(), kinds));
+            self.tree_readers.insert(key, selector.clone());
         }
-        let (target, kinds, pattern) = match target {
+        let target = selector.scope();
+        let (kinds, pattern) = match target {
             // The changes reported inside a branch may differ in kind from the change of the branch itself.
-            Target::Pattern(pattern) => (
-                Target::Pattern(pattern.without_query()),
-                Kinds::ALL,
-                Some(Selector::new(pattern, kinds)),
-            ),
-            followed => (followed, kinds, None),
+            Target::Pattern(_) => (Kinds::ALL, Some(selector)),
+            _ => (kinds, None),
         };
         self.index.insert(key, target, kinds);
         self.subscribers.insert(

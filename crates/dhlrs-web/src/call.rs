@@ -53,6 +53,8 @@ pub(crate) struct Call {
     pub(crate) limit: Option<u32>,
     pub(crate) fields: Option<String>,
     pub(crate) count: bool,
+    /// Whether the caller removes the matches of the query.
+    pub(crate) removes: bool,
     pub(crate) after: Option<String>,
     /// The name of the live query. Empty: the query is not live.
     pub(crate) follow: String,

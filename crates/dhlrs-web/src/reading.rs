@@ -6,7 +6,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_json::document::{
     Document, content_json, flat_items, item_members, last_label, record_json,
 };
-use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more, summary_members};
+use dhlrs_json::query::{ask_for_more, summary_members};
 use dhlrs_json::{
     Listing, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
     row_json,
@@ -14,7 +14,8 @@ use dhlrs_json::{
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
     Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, Read, ReadRow,
-    ReadTree, RefusalKind, Reply, Request, Search, Searched, Selection, Token, View, views,
+    ReadTree, RefusalKind, Reply, Request, SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched,
+    Selection, Token, View, views,
 };
 use serde_json::json;
 
@@ -300,6 +301,13 @@ impl Reader<'_> {
             ));
         }
         let call = self.call;
+        let (purpose, limit_max) = if call.removes {
+            (SearchPurpose::Removal, DEFAULT_ROWS_MAX)
+        } else if is_shallow || call.limit.is_some() {
+            (SearchPurpose::Page, DEFAULT_ROWS_MAX)
+        } else {
+            (SearchPurpose::Whole, SEARCH_RECORDS_MAX as u32)
+        };
         let mut search = Search {
             pattern,
             filter: call.r#where.clone(),
@@ -315,7 +323,8 @@ impl Reader<'_> {
             is_shallow,
             prefers_json: false,
             counts: call.count,
-            limit: call.limit.unwrap_or(DEFAULT_RECORDS_MAX),
+            limit: call.limit.unwrap_or(limit_max),
+            purpose,
             after: call.after.clone(),
         };
         let has_more = ask_for_more(&mut search);

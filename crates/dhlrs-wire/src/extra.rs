@@ -83,7 +83,8 @@ pub struct Ttl {
 }
 
 impl Ttl {
-    pub const MS_MAX: u64 = 365 * 24 * 3_600_000;
+    /// 100 years.
+    pub const MS_MAX: u64 = 36_525 * 24 * 3_600_000;
 
     #[must_use]
     pub fn new(time: std::time::Duration, is_held: bool) -> Self {

@@ -119,7 +119,7 @@ pub use request::{Request, WRITES_MAX};
 pub use revision::{Incarnation, ParseRevisionError, Revision, RevisionFrom};
 pub use roster::{ContactState, KnownName, KnownReplica, LastContact, NAMES_MAX, ROSTER_ROWS_MAX};
 pub use search::{
-    IndexReport, LiveSearch, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX, Search, Searched,
+    IndexReport, LiveSearch, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched,
 };
 pub use slice::{PieceKey, SliceMessage};
 pub use status::{

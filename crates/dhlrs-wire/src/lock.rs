@@ -44,7 +44,7 @@ impl LockRequest {
         let why = if path.is_root() || !path.labels_only() || path.query().is_some() {
             "a lock needs a path of labels, such as `locks.report`"
         } else if !(Self::TTL_MS_MIN..=Ttl::MS_MAX).contains(&self.ttl_ms) {
-            "the TTL of a lock must be at least 1s, and at most 365d"
+            "the TTL of a lock must be at least 1s, and at most 100y"
         } else if !self.label.starts_with(Self::LABEL_PREFIX) {
             "the label of a holder must be `holder-` and a random string"
         } else if self.label.len() + self.name.len() > Self::HOLDER_BYTES_MAX {

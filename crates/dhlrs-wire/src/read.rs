@@ -24,12 +24,15 @@ pub enum Selection {
 /// Which values a read returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum View {
-    /// Runs the resolvers of the addressed bag node and its ancestors. Returns cached values for descendants.
+    /// Runs the resolvers of the addressed bag node, of its ancestors, and of the descendants that are read. For a
+    /// pattern, it is like `Cached`.
     Resolve,
     /// Returns the cached value of a resolver, or Null if nothing is cached.
     Cached,
     /// Returns only stored values, never resolved or derived values.
     Stored,
+    /// Runs the resolvers of the addressed bag node and its ancestors. Returns cached values for descendants.
+    Listing,
 }
 
 /// A read of one store. All results come from the same revision.
@@ -79,7 +82,7 @@ pub struct Page {
     pub rows: Vec<ReadRow>,
     /// The cursor for the next page. `None` on the last page, which ends the read.
     pub next: Option<PageCursor>,
-    /// Likely mistakes in the read. Only the first page has any.
+    /// The derived values that a [`View::Stored`] leaves out, for an export. Only the first page has a note.
     #[serde(deserialize_with = "dhlrs_codec::bounded_vec::<_, _, NOTES_MAX>")]
     pub notes: Vec<Note>,
 }
@@ -101,15 +104,6 @@ pub struct ReadRow {
     pub revision: u64,
     /// The node's total number of children, whether or not they are included in the read.
     pub children: u64,
-}
-
-impl Read {
-    /// Whether the result can have more than one bag node.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn has_several_rows(&self) -> bool {
-        self.depth > 0 || matches!(self.selection, Selection::Pattern(_))
-    }
 }
 
 impl ReadRow {

@@ -29,11 +29,23 @@ pub struct Search {
     /// Whether to count all matches, including matches that are not returned.
     pub counts: bool,
     pub limit: u32,
+    pub purpose: SearchPurpose,
     /// The pagination cursor returned by a previous search.
     pub after: Option<String>,
     /// Whether the caller prefers [`Searched::json_rows`]. Only a store of the same process learns of it.
     #[serde(skip)]
     pub prefers_json: bool,
+}
+
+/// The caller's use of a result. The store refuses a search whose result would not serve it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SearchPurpose {
+    /// The caller expects that further records may match.
+    Page,
+    /// The caller has set no limit, and needs all matches.
+    Whole,
+    /// The caller removes the matches. The search scans all records, and no missing value may decide a match.
+    Removal,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -229,9 +229,9 @@ def _text_of(url: str, request: Request) -> bytes | None:
 def _outcome_of(request: Request, answer: Any, leader: str) -> Answer | Error | _Alone:
     if answer is None:
         return _Alone.UNSENT
-    notes = notes_of(answer["notes"]) if "notes" in answer else ()
+    notes_of(answer.get("notes", ()))
     if answer["status"] < 300:
-        return Answer(answer["body"], answer.get("revision", ""), leader, None, notes)
+        return Answer(answer["body"], answer.get("revision", ""), leader)
     return with_path_hint(error_of(answer["body"], answer["status"]), request.url)
 
 

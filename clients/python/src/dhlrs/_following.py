@@ -17,7 +17,6 @@ async def follow(
 ) -> AsyncGenerator[Any, None]:
     options = "whole"
     last = None
-    should_warn = query.get("limit") is None and query.get("after") is None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
         request = cast(Request, next(_reads.query(store, _paths.text_of(path), **query)))
         options = request.target().partition("?")[2]
@@ -28,11 +27,7 @@ async def follow(
             last = event.data
             if is_query:
                 revision = Revision.parse(event.id)
-                found = _reads.found_of(_paths.text_of(path), event.json(), revision)
-                if found.more and should_warn:
-                    should_warn = False
-                    _reads.warn_of_cut(_paths.text_of(path), found)
-                yield found
+                yield _reads.found_of(_paths.text_of(path), event.json(), revision)
             else:
                 yield _documents.decode(event.json())
 

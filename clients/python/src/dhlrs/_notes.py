@@ -17,7 +17,7 @@ class Note:
     """A likely mistake in a call that has succeeded."""
 
     kind: str
-    """A stable name, such as `dotted_label`."""
+    """A stable name, such as `unknown_field`."""
     path: str
     """The bag node that the note is about."""
     message: str

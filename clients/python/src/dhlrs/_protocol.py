@@ -17,7 +17,7 @@ import httpx
 
 from ._bearer import REPEATED_BYTES_MAX, AsyncToken, headers_of
 from ._errors import Error
-from ._notes import Note, notes_of
+from ._notes import notes_of
 from ._paths import has_stray_slash
 from ._proxies import proxy_of
 
@@ -157,8 +157,6 @@ class Answer:
     leader: str = ""
     """The name of the store's leader, if the node has passed a write on to it."""
     incomplete_until: str | None = None
-    notes: tuple[Note, ...] = ()
-    """The notes of a read."""
 
 
 T = TypeVar("T")
@@ -195,22 +193,17 @@ def body_of(value: Any) -> bytes:
 def answer_of(request: Request, response: Response) -> Answer:
     """Parses a response whose body has been read, or raises its error."""
     if not 200 <= response.status_code < 300:
-        if response.status_code == httpx.codes.NOT_FOUND:
-            _notes(response)
         raise refusal(request, response)
+    if header := response.headers.get("dhlrs-notes"):
+        notes_of(json.loads(header))
     # A proxy that compresses an answer marks its tag as weak.
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
         cut = response.headers.get("dhlrs-incomplete-until")
         leader = response.headers.get("dhlrs-leader", "")
-        return Answer(json.loads(response.content), etag, leader, cut, _notes(response))
+        return Answer(json.loads(response.content), etag, leader, cut)
     except ValueError:
         raise foreign(request, response) from None
-
-
-def _notes(response: Response) -> tuple[Note, ...]:
-    header = response.headers.get("dhlrs-notes")
-    return notes_of(json.loads(header)) if header else ()
 
 
 def is_stream(response: httpx.Response) -> bool:

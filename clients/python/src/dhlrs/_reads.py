@@ -1,7 +1,6 @@
 """The reads of a connection and of a store, as plans."""
 
 import io
-import logging
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import IO, Any
@@ -15,8 +14,6 @@ from ._protocol import Answer, Plan, Request, body_of
 from ._records import Document, Found, Listing, Page, Record, Revision, Row
 
 _DEFAULT_ROWS_MAX = 1_000
-
-_log = logging.getLogger("dhlrs")
 
 
 def document(url: str) -> Plan[dict[str, Any]]:
@@ -53,7 +50,7 @@ def read(
     answer = yield from found(store, path, {"reach": reach})
     if answer is None:
         return None
-    return Document(decode(answer.json), Revision.parse(answer.etag), answer.notes)
+    return Document(decode(answer.json), Revision.parse(answer.etag))
 
 
 def found(store: Address, path: Path, options: dict[str, str | int | None]) -> Plan[Answer | None]:
@@ -87,36 +84,25 @@ def query(
     `where` is an expression such as `total > $least`, and `args` has the values of its `$names`.
     `count` also counts all matches. `after` is the cursor of an earlier result.
 
-    Without `limit`, it finds up to 1,000, and warns if more exist. `query_all` yields them all.
+    Without `limit`, it finds all matches, and fails beyond 10,000. `query_all` has no such bound.
     """
     options: dict[str, str | int | None] = {
         "where": where,
         "args": arguments_of(args),
         "sort": sort,
         "desc": flag_of(desc),
-        "limit": _DEFAULT_ROWS_MAX if limit is None else limit,
+        "limit": limit,
         "fields": (fields if isinstance(fields, str) else ",".join(fields)) or None,
         "count": flag_of(count),
         "after": after,
     }
     answer = yield Request("GET", store.url(pattern), options)
-    result = found_of(pattern, answer.json, Revision.parse(answer.etag))
-    if result.more and limit is None and after is None:
-        warn_of_cut(pattern, result)
-    return result
+    return found_of(pattern, answer.json, Revision.parse(answer.etag))
 
 
 def first_page(query: dict[str, Any]) -> dict[str, Any]:
     """The options of the first query of `query_all`."""
     return {**query, "limit": query.get("limit") or _DEFAULT_ROWS_MAX}
-
-
-def warn_of_cut(pattern: str, result: Found) -> None:
-    _log.warning(
-        "the query of %s ends after %d records, and more exist: use `query_all`, or give a `limit`",
-        pattern,
-        len(result.rows),
-    )
 
 
 def found_of(pattern: str, json: dict[str, Any], revision: Revision) -> Found:

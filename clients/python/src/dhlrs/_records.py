@@ -123,7 +123,6 @@ class Document:
 
     value: Any
     revision: Revision
-    notes: tuple[Note, ...] = field(default=(), compare=False, repr=False)
 
 
 @dataclass(frozen=True)

@@ -136,7 +136,7 @@ fn limits_of_bytes_nodes_and_depth_hold_for_each_form() {
 
 #[test]
 fn a_node_over_its_limit_is_refused_and_named() {
-    let large = "x".repeat(300_000);
+    let large = "x".repeat(600_000);
     for (json, kind) in [
         (format!("{{\"a\":\"{large}\"}}"), Kind::TooLarge),
         (format!("{{\"{}\":{{}}}}", "y".repeat(256)), Kind::BadLabel),

@@ -456,7 +456,7 @@ fn a_merge_can_skip_refused_nodes() {
         Row::bag(0, label("s")),
         Row::value(1, label("below"), 1),
         Row::value(0, label("b2"), 2),
-        Row::value(0, label("big"), "x".repeat(300_000).as_str()),
+        Row::value(0, label("big"), "x".repeat(600_000).as_str()),
     ];
     let branch = Branch::from_rows(rows).unwrap();
     let strict = Edit::Merge {

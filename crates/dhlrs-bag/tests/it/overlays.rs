@@ -270,7 +270,7 @@ fn an_overlay_keeps_to_the_limits_and_off_the_root() {
             .unwrap_err()
             .kind()
     };
-    let long = Content::from("x".repeat(300_000));
+    let long = Content::from("x".repeat(600_000));
     assert_eq!(kind(&mut bag, "b", long), EditErrorKind::TooLarge);
     assert_eq!(kind(&mut bag, "", 1.into()), EditErrorKind::BadPath);
     assert_eq!(kind(&mut bag, "#9", 1.into()), EditErrorKind::BadPath);

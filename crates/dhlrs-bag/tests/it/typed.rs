@@ -237,7 +237,7 @@ fn an_unrepresentable_value_is_refused_with_its_path() {
     refused("a", &BTreeMap::from([("", 1)]), Kind::BadLabel, "a");
     refused("a", &BTreeMap::from([(vec![1], 1)]), Kind::BadLabel, "a");
     refused("", &5, Kind::Refused, "");
-    refused("a", &"x".repeat(300_000), Kind::Refused, "a");
+    refused("a", &"x".repeat(600_000), Kind::Refused, "a");
 }
 
 // So that one closure takes values of any type.

@@ -33,7 +33,7 @@ pub struct ClientArgs {
     /// For a cluster, list several members: separate their URLs with commas, or repeat the option.
     #[arg(long, value_name = "URL", default_values_t = [default_url()])]
     pub via: Vec<String>,
-    /// How long to wait for a response, e.g. 500ms, 5s, 2m
+    /// Gives up if the node is silent for this time, e.g. 500ms, 5s, 2m
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration, allow_hyphen_values = true)]
     pub timeout: Duration,
     /// Delays the command until the replica has received all changes covered by this token from `dhlrs token`

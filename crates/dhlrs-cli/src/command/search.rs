@@ -20,7 +20,7 @@ pub struct ChoiceArgs {
     /// Reverses the order
     #[arg(long)]
     pub desc: bool,
-    /// Selects at most N records
+    /// Selects at most N records; by default all
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
 }

@@ -220,7 +220,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
             "at that node, `dhlrs access list` shows the rights of each key, and `dhlrs access add` adds rights; without --access, start the node with --allow KEY"
         }
         RefusalKind::TooLarge => {
-            "send less at once: a value is limited to 256 KiB, and `dhlrs serve --blob-max` sets the limit for an attachment"
+            "send less at once: a value is limited to 500 KiB, and `dhlrs serve --blob-max` sets the limit for an attachment"
         }
         RefusalKind::PreconditionFailed => "read the current value, then decide whether to retry",
         RefusalKind::Missing => "`dhlrs ls` lists the existing bag nodes",

@@ -1,6 +1,7 @@
 //! Progress bars for long-running commands.
 
 use std::io::{self, IsTerminal};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 
@@ -28,6 +29,15 @@ pub(crate) fn count_bar() -> ProgressBar {
     match ProgressStyle::with_template("{bar:40} {pos}/{len} {wide_msg}") {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,
+    }
+}
+
+/// Shows in a terminal that the node is working. It prints a line for every fifth heartbeat, because a spinner would mix
+/// with the command's output.
+pub(crate) fn show_waiting() {
+    static HEARTBEATS: AtomicU64 = AtomicU64::new(0);
+    if HEARTBEATS.fetch_add(1, Ordering::Relaxed) % 5 == 1 && io::stderr().is_terminal() {
+        crate::output::notes::note("the node is still working");
     }
 }
 

@@ -13,7 +13,6 @@ use crate::client::Client;
 use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
 use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
-use crate::output::notes::remark_all;
 use crate::output::{Output, stdout_failure};
 use crate::read::reports::remark_reports;
 use crate::read::search::remark_notes;
@@ -74,7 +73,7 @@ async fn print(
     let address = client.address(&args.target);
     let asks_attributes = address.path().query().is_some();
     let depth = if asks_attributes { 0 } else { DEPTH_MAX };
-    let (top, mut rows) = read(client, &args.view, &address, depth, json).await?;
+    let (top, mut rows) = read(client, &args.view, &address, depth, View::Resolve).await?;
     let view = NodeView {
         address: &address,
         value: top.value.as_ref(),
@@ -129,7 +128,7 @@ pub(crate) async fn ls(
         return stores(client, json, out).await;
     };
     let address = client.address(target);
-    let (_, mut rows) = read(client, &args.view, &address, 1, json).await?;
+    let (_, mut rows) = read(client, &args.view, &address, 1, View::Listing).await?;
     while let Some(row) = rows.next().await? {
         if json {
             out.line(&row_json("label", &row, rows.revision()))?;
@@ -147,7 +146,7 @@ pub(crate) async fn tree(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let (mut top, mut rows) = read(client, &args.view, &address, DEPTH_MAX, json).await?;
+    let (mut top, mut rows) = read(client, &args.view, &address, DEPTH_MAX, View::Listing).await?;
     top.name = address.to_string();
     let mut drawing = TreeDrawing::default();
     let mut next = Some(top);
@@ -169,7 +168,7 @@ pub(crate) async fn attrs(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let (top, _) = read(client, &args.view, &address, 0, json).await?;
+    let (top, _) = read(client, &args.view, &address, 0, View::Listing).await?;
     let attributes = chosen(&top.attributes, address.path().query());
     if json {
         out.line(&attributes_to_json(&attributes))?;
@@ -205,7 +204,6 @@ pub(crate) async fn query(
         }
     }
     out.flush()?;
-    remark_all(rows.notes(), json);
     remark_notes(store.shard_note(pattern).await.as_slice(), json);
     remark_reports(client, store.address(), json).await;
     Ok(Exit::Done)
@@ -217,13 +215,9 @@ async fn read(
     args: &ViewArgs,
     address: &Address,
     depth: usize,
-    json: bool,
+    view: View,
 ) -> Result<(ReadRow, RowStream), Failure> {
-    let view = if args.stored {
-        View::Stored
-    } else {
-        View::Resolve
-    };
+    let view = if args.stored { View::Stored } else { view };
     let store = client.node().remote(address.store());
     let mut rows = store
         .read(address.path().clone())
@@ -237,10 +231,6 @@ async fn read(
         Some(_) => history_failure(error),
         None => error.into(),
     })?;
-    // With --static, the user has asked to leave values out.
-    if !args.stored {
-        remark_all(rows.notes(), json);
-    }
     match rows.next().await? {
         Some(top) => Ok((top, rows)),
         None => Err(match why_unresolved(client, args, address).await {

@@ -2,7 +2,7 @@
 
 use dhlrs::builders::SearchBuilder;
 use dhlrs::{Hit, Hits};
-use dhlrs_wire::{Interface, Note, NoteKind, SEARCH_RECORDS_MAX};
+use dhlrs_wire::{Note, SEARCH_RECORDS_MAX};
 use serde_json::json;
 
 use crate::client::Client;
@@ -167,16 +167,11 @@ fn result_line(hits: &Hits, json: bool) -> String {
 /// Prints the notes of a query. Released scripts know their kind as `query`, so the exact kind is in `detail`.
 pub(crate) fn remark_notes(notes: &[Note], json: bool) {
     for own in notes {
-        let hint = if own.kind == NoteKind::UnsortedFirst {
-            own.remedy_for(Interface::CommandLine)
-        } else {
-            HINT
-        };
         if json {
-            let fields = json!({ "kind": "query", "message": own.message, "hint": hint, "path": own.path.as_str(), "detail": own.kind.name() });
+            let fields = json!({ "kind": "query", "message": own.message, "hint": HINT, "path": own.path.as_str(), "detail": own.kind.name() });
             note(&json!({ "note": fields }).to_string());
         } else {
-            remark("query", &own.message, hint, false);
+            remark("query", &own.message, HINT, false);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::command::WatchArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::output::notes::{note, remark, remark_all, tell};
+use crate::output::notes::{note, remark, tell};
 use crate::render::{change_json, change_line, lagged_json, lagged_line};
 use crate::values::duration::duration_text;
 use crate::values::target::WatchTarget;
@@ -36,7 +36,6 @@ pub(crate) async fn watch(
     if let Some(from) = args.from {
         builder = builder.from(from);
     }
-    let pattern_note = builder.note();
     let watch = builder.await.map_err(|cause| {
         let is_beyond = cause.refusal() == Some(RefusalKind::Invalid) && args.from.is_some();
         let failure = Failure::from(cause);
@@ -58,7 +57,6 @@ pub(crate) async fn watch(
             format!("watching from {}", from.number)
         });
     }
-    remark_all(pattern_note.as_slice(), json);
     let mut lines = Lines {
         json,
         left: args.count,

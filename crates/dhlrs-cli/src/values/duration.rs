@@ -13,7 +13,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, Failure> {
     dhlrs_json::duration(text).ok_or_else(|| {
         Failure::new(
             FailureKind::Usage,
-            "expected a duration between 1ms and 365d",
+            "expected a duration between 1ms and 100y",
         )
         .hint("write an integer with its unit: 500ms, 5s, 2m, 1h, 30d")
     })

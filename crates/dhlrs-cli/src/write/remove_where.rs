@@ -57,7 +57,7 @@ pub(crate) async fn remove(
                 hit.path.to_string()
             }
         };
-        return print_all(search.shallow(), line, json, out)
+        return print_all(search.for_removal(), line, json, out)
             .await
             .map(|_| Exit::Done);
     }

@@ -127,7 +127,7 @@ async fn write(
     let set = request(client, target, text, args)?;
     let done = set.outcome().await.map_err(|cause| match cause.refusal() {
         Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
-            .hint("--parts writes a large document in several transactions; one value is limited to 256 KiB"),
+            .hint("--parts writes a large document in several transactions; one value is limited to 500 KiB"),
         _ => not_written(cause, condition),
     })?;
     for bag in done.replaced.iter().filter(|_| !is_document) {

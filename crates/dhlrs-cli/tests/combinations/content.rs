@@ -8,7 +8,7 @@ use crate::Result;
 use crate::model::{Tree, Write, in_store};
 
 /// The limits of `docs/reference/limits.md`.
-pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;
+pub(crate) const VALUE_BYTES_MAX: usize = 500 << 10;
 pub(crate) const LIST_ITEMS_MAX: usize = 4096;
 /// A TTL that outlasts a case.
 const LONG_TTL_MS: u64 = 3_600_000;
@@ -128,9 +128,9 @@ impl Content {
                 match round {
                     0 => Apply(Write::set("large", vec![7; LIST_ITEMS_MAX])),
                     // More than one transaction of a replicated store.
-                    1 => Try(Write::set("large", bag(3, &text(100_000)))),
+                    1 => Try(Write::set("large", bag(3, &text(200_000)))),
                     // More than one record of the log.
-                    _ => Try(Write::set("large", bag(17, &text(VALUE_BYTES_MAX)))),
+                    _ => Try(Write::set("large", bag(9, &text(VALUE_BYTES_MAX)))),
                 },
                 Apply(remove("large")),
             ],

@@ -66,7 +66,6 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Import => ask(&["import", at, "-"], &value),
         Op::Export => ask(&["export", at, "--typed"], ""),
         Op::Sync => ask(&["sync", &format!("//{store}")], ""),
-        Op::Get if gives_fact => ask(&["get", at], ""),
         // The node binds a resolver to this label, and an export runs none.
         Op::Get if at.contains(".lazy") => {
             ask(&["get", at], "").map(|read| read.get("value").cloned().unwrap_or(read))

@@ -4,7 +4,7 @@ use std::io::Cursor;
 use std::time::Duration;
 
 use dhlrs::files::{Export, Import, OutputFormat};
-use dhlrs::{Content, Decimal, Edit, Error, Node, Note, Position, StoreHandle, View, WriteOutcome};
+use dhlrs::{Content, Decimal, Edit, Error, Node, Note, Position, StoreHandle, WriteOutcome};
 use dhlrs_bag::{GuardedEdit, Label, Precondition};
 use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
@@ -70,7 +70,6 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
     };
     match step.op {
         Op::Part | Op::Meet => unreachable!("the suite does this"),
-        Op::Get if gives_fact => Ok(kinds(store.read(path).view(View::Resolve).await?.notes())),
         Op::Get => get(path).await,
         Op::Save => store
             .set_from(path, value)

@@ -305,6 +305,10 @@ fn durations_have_units() {
     assert_eq!(parse_duration("5").unwrap(), Duration::from_secs(5));
     assert_eq!(parse_duration("5s").unwrap(), Duration::from_secs(5));
     assert_eq!(parse_duration("2m").unwrap(), Duration::from_secs(120));
+    assert_eq!(
+        parse_duration("100y").unwrap(),
+        parse_duration("36525d").unwrap()
+    );
     assert_eq!(parse_duration("1h").unwrap(), Duration::from_secs(3600));
     for text in [
         "",
@@ -314,7 +318,7 @@ fn durations_have_units() {
         "5 s",
         "s",
         "99999999999999999999s",
-        "8761h",
+        "101y",
     ] {
         assert!(parse_duration(text).is_err(), "{text}");
     }

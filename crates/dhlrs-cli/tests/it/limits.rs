@@ -2,7 +2,7 @@
 
 use crate::world::{Server, World};
 
-const VALUE_BYTES: usize = 256 * 1024;
+const VALUE_BYTES: usize = 500 * 1024;
 
 #[track_caller]
 fn takes(world: &World, server: &Server, address: &str, input: &str) {
@@ -29,7 +29,7 @@ fn a_value_takes_256_kib_in_every_kind_of_store() {
         takes(&world, &server, &format!("//{store}/{long}"), &full);
         let address = format!("//{store}/a");
         let set = ["set", &address, "-"];
-        refuses(&world, &server, &set, &format!("{full}x"), 3, "262144");
+        refuses(&world, &server, &set, &format!("{full}x"), 3, "512000");
         world.file("large.json", format!(r#"{{"in":"{full}"}}"#));
         let import = ["import", &format!("//{store}"), "large.json"];
         server.dhlrs(&world, &import).ok();

@@ -517,11 +517,11 @@ fn refusals_of_a_node_are_reported() {
         &["set", "//main/a", "1", "--reason", &long],
         (3, "too_large", "reason too long: 300 bytes", "send less"),
     );
-    let large = vec![b'x'; 300 * 1_024];
+    let large = vec![b'x'; 600 * 1_024];
     let words = server.words(&["set", "//main/large", "-", "--json"]);
     tells(
         &world.dhlrs_with(&words, &large),
-        (3, "too_large", "262144", "256 KiB"),
+        (3, "too_large", "512000", "500 KiB"),
     );
 
     for (file, content, key, kind_said, remedy) in [

@@ -295,7 +295,7 @@ fn nodes_that_cannot_be_merged_are_skipped_and_reported() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
     server.dhlrs(&world, &["set", "//main/a", "a scalar"]).ok();
-    let large = "x".repeat(300_000);
+    let large = "x".repeat(600_000);
     let file = world.file(
         "mixed.json",
         format!("{{\"a\":{{\"b\":1}},\"c\":2,\"large\":\"{large}\",\"d\":{{\"e\":3}}}}"),
@@ -322,7 +322,7 @@ fn nodes_that_cannot_be_merged_are_skipped_and_reported() {
 fn an_import_of_which_nothing_could_be_sent_says_so() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    let large = "x".repeat(300_000);
+    let large = "x".repeat(600_000);
     let file = world.file("large.json", format!("{{\"v\":\"{large}\"}}"));
     let done = server.dhlrs(&world, &["import", "//main/at", text(&file)]);
     assert!(done.fails(1).contains("1 bag node was skipped"), "{done:?}");

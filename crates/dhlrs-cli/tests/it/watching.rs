@@ -78,22 +78,25 @@ fn a_record_that_comes_whole_is_one_line_for_an_address_and_its_value_for_a_patt
 }
 
 #[test]
-fn a_pattern_that_misses_the_fields_of_records_gets_a_note() {
+fn a_pattern_reports_the_fields_of_records_unless_it_names_kinds() {
     let (world, server) = with_server();
-    server
-        .dhlrs(&world, &["set", "//main/orders.o1.status", "new"])
-        .ok();
-    let notes = |words: &[&str]| {
-        let words = [&["watch", "--from", "1", "--count", "1"][..], words].concat();
-        server.dhlrs(&world, &words).err
+    for path in [
+        "//main/orders.o1.status",
+        "//main/orders.o1.total",
+        "//main/orders.o2",
+    ] {
+        server.dhlrs(&world, &["set", path, "1"]).ok();
+    }
+    let first = |words: &[&str]| {
+        let words = [
+            &["watch", "//main/orders.*", "--from", "2", "--count", "1"][..],
+            words,
+        ]
+        .concat();
+        server.dhlrs(&world, &words).out
     };
-    let noted = notes(&["//main/orders.*"]);
-    assert!(
-        noted.contains("note: ") && noted.contains("watch `orders.**`"),
-        "{noted}"
-    );
-    assert!(!notes(&["//main/orders.**"]).contains("note: "));
-    assert!(!notes(&["//main/orders.*", "--kind", "insert"]).contains("note: "));
+    assert_eq!(first(&[]), "2 insert orders.o1.total - -> 1\n");
+    assert_eq!(first(&["--kind", "insert"]), "3 insert orders.o2 - -> 1\n");
 }
 
 #[test]

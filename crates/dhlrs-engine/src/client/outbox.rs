@@ -339,6 +339,22 @@ impl Outbox {
         }
     }
 
+    /// Postpones the deadlines of the writes in flight. Returns whether there are any.
+    pub(crate) fn prolong(&mut self, until_ms: u64) -> bool {
+        let mut has_any = false;
+        for session in self.sessions.values_mut() {
+            let is_opening = session.state == State::Opening;
+            for entry in &mut session.entries {
+                if entry.caller.is_some() && (entry.is_in_flight || is_opening) {
+                    let until_ms = until_ms.min(entry.since_ms + crate::PROLONGED_MS_MAX);
+                    entry.deadline_ms = entry.deadline_ms.max(until_ms);
+                    has_any = true;
+                }
+            }
+        }
+        has_any
+    }
+
     /// Returns the monotonic time in ms at which [`tick`](Self::tick) is due. `None`: no tick is due.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         if self.has_gathered {

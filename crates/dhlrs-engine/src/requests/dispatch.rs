@@ -22,9 +22,8 @@ use crate::requests::{Event, NewRequest, Router};
 
 /// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
 const GRACE_MS: u64 = 1_000;
-/// Time in ms for which a call of this process waits for a long read of a local store, if the caller specified no
-/// timeout.
-const LONG_READ_MS_MAX: u64 = 300_000;
+/// The maximum time in ms by which a working node can prolong a request, including the time in its queue.
+pub const PROLONGED_MS_MAX: u64 = 300_000;
 
 impl Router<'_> {
     pub(super) fn dispatch(&mut self, mut request: NewRequest) {
@@ -220,7 +219,7 @@ impl Router<'_> {
     /// Extends a call's deadline for a long read. The timeout guards against an unresponsive store, and this store is
     /// working on the request.
     pub(crate) fn prolong(&mut self, id: RequestId) {
-        let until_ms = self.now.monotonic_ms.saturating_add(LONG_READ_MS_MAX);
+        let until_ms = self.now.monotonic_ms.saturating_add(PROLONGED_MS_MAX);
         self.requests.pending.prolong_call(id.0, until_ms);
     }
 

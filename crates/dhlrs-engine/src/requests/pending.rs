@@ -117,6 +117,8 @@ impl PendingTable {
             _ => {}
         }
         let deadline_ms = Some(deadline_ms);
+        // A neighbour cancels its request when its caller gives up.
+        let is_prolongable = matches!(origin, Origin::Link { .. });
         let pending = Pending {
             origin,
             place,
@@ -124,7 +126,7 @@ impl PendingTable {
             is_write,
             is_patient: false,
             is_for_lock: false,
-            is_prolongable: false,
+            is_prolongable,
             streaming: false,
             deadline_ms,
             outcomes: None,
@@ -142,8 +144,29 @@ impl PendingTable {
 
     /// Postpones the deadline of a request, if its caller has allowed that.
     pub(crate) fn prolong_call(&mut self, id: u64, until_ms: u64) {
+        if self
+            .by_id
+            .get(&id)
+            .is_some_and(|pending| pending.is_prolongable)
+        {
+            self.postpone(id, until_ms);
+        }
+    }
+
+    /// Postpones the deadlines of all calls that wait for a neighbour. Returns whether there are any.
+    pub(crate) fn prolong_remote_calls(&mut self, until_ms: u64) -> bool {
+        let is_waiting = |id: &u64| {
+            self.get(*id).is_some_and(|pending| {
+                !pending.streaming && matches!(pending.place, Destination::Peer(_))
+            })
+        };
+        let ids = Vec::from_iter(self.by_call.values().copied().filter(is_waiting));
+        ids.iter().for_each(|id| self.postpone(*id, until_ms));
+        !ids.is_empty()
+    }
+
+    fn postpone(&mut self, id: u64, until_ms: u64) {
         if let Some(pending) = self.by_id.get_mut(&id)
-            && pending.is_prolongable
             && let Some(deadline_ms) = &mut pending.deadline_ms
         {
             self.by_deadline.remove(&(*deadline_ms, id));

@@ -49,12 +49,7 @@ impl ShardNotes {
 }
 
 fn note(stores: &Table, name: &StoreName, search: &Search) -> Option<Note> {
-    // A removal starts with a counting search, and any note on that search would abort the removal. So only the
-    // removal's later searches get the note.
-    let begins_removal = search.is_shallow && search.counts && search.limit == 1;
-    if begins_removal || stores.get(name)?.role().is_none() {
-        return None;
-    }
+    stores.get(name)?.role()?;
     let others = stores.iter().filter(|(other, store)| {
         *other != name && store.role().is_some() && has_keys(store.published(), &search.pattern)
     });

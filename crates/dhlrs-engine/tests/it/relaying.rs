@@ -315,7 +315,11 @@ fn a_relay_passes_the_details_of_an_outcome() {
     let mut outcome = written(1);
     outcome.changed = Some(true);
     outcome.refusals = vec![Refusal::bag_with_nodes("a").of_edit(2)];
-    outcome.notes = vec![Note::new(NoteKind::Dots, &"a".parse().unwrap(), "split")];
+    outcome.notes = vec![Note::new(
+        NoteKind::Overruled,
+        &"a".parse().unwrap(),
+        "split",
+    )];
     let mut line = Line::new(&[PLAYED, ENGINE, PLAYED]);
     line.send(0, known(7, 2, Request::Checkpoint));
     let id = line.next_request(2);

@@ -141,7 +141,7 @@ fn an_event_that_cannot_be_unpacked_is_not_packed() {
     };
     let pack = |event: Event| PackedEvents::pack(&[(event, EventId::NONE)]);
     let most = 256 * 1024;
-    for payload in [other(255, most), write(most)] {
+    for payload in [other(255, most), write(500 * 1024)] {
         let event = Event { payload, ..plain() };
         let packed = pack(event.clone()).unwrap().unwrap();
         assert_eq!(packed.unpack().unwrap(), [(event, EventId::NONE)]);
@@ -150,7 +150,12 @@ fn an_event_that_cannot_be_unpacked_is_not_packed() {
         node: HomePath::root(),
         label: dhlrs_bag::Bag::new().root().label().clone(),
     });
-    for payload in [other(256, 0), other(1, most + 1), write(most + 1), unnamed] {
+    for payload in [
+        other(256, 0),
+        other(1, most + 1),
+        write(500 * 1024 + 1),
+        unnamed,
+    ] {
         assert!(pack(Event { payload, ..plain() }).is_err());
     }
     let following = TRANSACTION_EVENTS_MAX as u16;

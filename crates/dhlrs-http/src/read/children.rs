@@ -35,7 +35,7 @@ pub(crate) async fn children(
     let read = || async {
         let mut rows = store
             .read(path)
-            .view(View::Resolve)
+            .view(View::Listing)
             .depth(u16::from(limit > 0 && !is_searched))
             .await?;
         let top = rows.next().await?.ok_or_else(|| missing(target))?;

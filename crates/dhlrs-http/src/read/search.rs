@@ -100,7 +100,6 @@ pub(crate) fn document(
         json: out,
         revision: hits.revision,
         is_there: true,
-        notes: Vec::new(),
     })
 }
 

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     fn through_a_header(label: &str) -> serde_json::Value {
-        let note = Note::new(NoteKind::Unresolved, &label.parse().unwrap(), "a\r\nb");
+        let note = Note::new(NoteKind::OtherShards, &label.parse().unwrap(), "a\r\nb");
         let answer = with_notes(Response::default(), &[note]);
         serde_json::from_str(answer.headers()["dhlrs-notes"].to_str().unwrap()).unwrap()
     }
@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn a_long_note_keeps_its_kind() {
         let notes = through_a_header(&["öööööööööö"; 30].join("."));
-        assert_eq!(notes[0]["kind"], "unresolved");
+        assert_eq!(notes[0]["kind"], "other_shards");
         assert!(notes.to_string().len() < 300);
     }
 }

@@ -47,7 +47,11 @@ impl Translation {
             );
             let is_of_overlay = change.kind == ChangeKind::Resolve
                 && (change.old.is_branch() || !matches!(change.new, Shown::Scalar(_)));
-            if is_of_place || is_of_overlay || !self.pattern.matches_path(&change.path) {
+            let mut around = (0..=change.path.depth())
+                .rev()
+                .map(|depth| change.path.head(depth));
+            if is_of_place || is_of_overlay || !around.any(|path| self.pattern.matches_path(&path))
+            {
                 return Err(Incomplete);
             }
             if change.kind == ChangeKind::Remove

@@ -56,7 +56,7 @@ impl DocumentWriter<'_> {
         match self.answer(path, action).await {
             Err(failure) if failure.is(RefusalKind::TooLarge) && !may_split => Err(failure.hint(
                 "to write a large document in several transactions, use PUT ?parts, or `set` with the option \
-                 `parts`; each value is still limited to 256 KiB",
+                 `parts`; each value is still limited to 500 KiB",
             )),
             result => result,
         }

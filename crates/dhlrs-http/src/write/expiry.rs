@@ -53,7 +53,7 @@ pub(crate) fn ttl_of(parameters: &Parameters) -> Result<Option<Option<Ttl>>, Fai
     let parse = |text| match dhlrs_json::duration(text) {
         Some(time) => Ok(Some(Ttl::new(time, is_held))),
         None if text == "never" => Ok(None),
-        None => Err(Failure::usage("a TTL must be between 1ms and 365d")
+        None => Err(Failure::usage("a TTL must be between 1ms and 100y")
             .hint("write an integer with its unit, such as 30s, or `never`")),
     };
     parameters

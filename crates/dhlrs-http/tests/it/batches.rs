@@ -69,6 +69,9 @@ async fn a_refused_slow_or_oversized_call_leaves_the_others_alone() {
     let mut expected = stored;
     expected["c"] = Json::Null;
     expected["d"] = json!([{"n": 1}]);
+    // A read of the whole store would wait for the resolver.
+    world.ok("DELETE /v2/stores/main/lazy/x", "").await;
+    expected["lazy"] = json!({});
     assert_eq!(world.json("/v2/stores/main").await, expected);
 }
 

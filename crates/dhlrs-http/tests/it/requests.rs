@@ -216,15 +216,14 @@ async fn a_patch_is_one_revision_with_the_result_of_rfc_7386() {
         "[]",
     );
     assert_eq!(operations.await.status, 415);
-    let members: serde_json::Map<_, _> = (0..5_000).map(|n| (format!("k{n}"), json!(1))).collect();
-    assert_eq!(
+    let members =
+        serde_json::Value::from_iter((0..10_000).map(|n| (format!("k{n}"), 1))).to_string();
+    for store in ["main", "field"] {
         world
-            .ask("PATCH /v2/stores/main/t", &json!(members).to_string())
-            .await
-            .status,
-        200
-    );
-    assert_eq!(world.json("/v2/stores/main/t/k4999").await, 1);
+            .ok(&format!("PATCH /v2/stores/{store}/t"), &members)
+            .await;
+        assert_eq!(world.json(&format!("/v2/stores/{store}/t/k9999")).await, 1);
+    }
 }
 
 #[tokio::test]

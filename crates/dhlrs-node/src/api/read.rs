@@ -159,8 +159,7 @@ impl ReadBuilder {
         self
     }
 
-    /// Selects whether the read returns cached values (the default), stored values, or the cached values below a
-    /// resolved bag node.
+    /// Selects whether the read returns cached values (the default), stored values, or resolved values.
     pub fn view(mut self, view: View) -> Self {
         self.view = view;
         self

@@ -8,12 +8,12 @@ mod stream;
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Name, Value};
-use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more};
+use dhlrs_json::query::ask_for_more;
 use dhlrs_path::Pattern;
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_wire::{
-    LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Request, SEARCH_FIELDS_MAX, Search,
-    Searched, Selection,
+    LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Request, SEARCH_FIELDS_MAX,
+    SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched, Selection,
 };
 use futures_util::future::BoxFuture;
 pub use hits::{Hit, Hits};
@@ -50,7 +50,8 @@ impl StoreHandle {
                 is_shallow: false,
                 prefers_json: false,
                 counts: false,
-                limit: DEFAULT_RECORDS_MAX,
+                limit: SEARCH_RECORDS_MAX as u32,
+                purpose: SearchPurpose::Whole,
                 after: None,
             }),
             Ok(_) => Err(Error::new(
@@ -129,17 +130,29 @@ impl SearchBuilder {
         self.with(|search| search.is_shallow = true)
     }
 
+    /// Finds the records that [`remove`](Self::remove) would remove, without their descendants.
+    #[doc(hidden)]
+    pub fn for_removal(self) -> Self {
+        self.shallow()
+            .with(|search| search.purpose = SearchPurpose::Removal)
+    }
+
     /// Lets a local store return [`Hits::json_rows`] instead of records.
     #[doc(hidden)]
     pub fn preferring_json(self) -> Self {
         self.with(|search| search.prefers_json = true)
     }
 
-    /// Returns at most this many records: up to 10,000. If the default of 1,000 truncates a result, a warning is logged.
-    /// [`all`](Self::all) has neither bound.
+    /// Returns at most this many records: up to 10,000. Without a limit, the search returns all matches, and fails with
+    /// `TooLarge` if they exceed 10,000 records or 16 MiB. [`all`](Self::all) has no such bound.
     pub fn limit(mut self, records: usize) -> Self {
         self.limit = Some(records);
-        self.with(|search| search.limit = records.try_into().unwrap_or(u32::MAX))
+        self.with(|search| {
+            search.limit = records.try_into().unwrap_or(u32::MAX);
+            if search.purpose == SearchPurpose::Whole {
+                search.purpose = SearchPurpose::Page;
+            }
+        })
     }
 
     /// Continues after an earlier page, given its cursor [`Hits::after`].
@@ -166,7 +179,7 @@ impl SearchBuilder {
         self
     }
 
-    /// Like `await`, but logs no warning about a truncated result. For callers that pass [`Hits::more`] on.
+    /// Like `await`, but does not log the notes.
     #[doc(hidden)]
     pub async fn ask(self) -> Result<Hits, Error> {
         self.ask_as(None).await
@@ -239,18 +252,10 @@ impl IntoFuture for SearchBuilder {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        // A caller with a cursor reads page by page.
-        let is_first_page = self
-            .search
-            .as_ref()
-            .is_ok_and(|search| search.after.is_none());
         Box::pin(async move {
             let shared = self.handle.shared.clone();
             let hits = self.ask().await?;
             shared.notes.log(&hits.note_details);
-            if is_first_page && hits.is_cut_by_default() {
-                hits.warn_of_cut();
-            }
             Ok(hits)
         })
     }

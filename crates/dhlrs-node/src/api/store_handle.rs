@@ -250,8 +250,8 @@ impl StoreHandle {
         }
     }
 
-    /// Streams the changes of a bag node and its descendants, or of all bag nodes that match a pattern. The stream resumes
-    /// automatically after a lost link.
+    /// Streams the changes of a bag node and its descendants, or of all matches of a pattern and theirs. The stream
+    /// resumes automatically after a lost link.
     ///
     /// ```
     #[doc = example_with_store!()]
@@ -336,7 +336,7 @@ impl StoreHandle {
 
     /// Subscribes a callback of this process. The callback runs inside the node, which does nothing else meanwhile, so
     /// the callback must not block. A panic in the callback is reported, and has no other effect. A string is a
-    /// pattern; see [`place`](Self::place) to subscribe to a specific bag node or bag.
+    /// pattern, and covers the descendants of its matches; see [`place`](Self::place) to subscribe to a specific bag node or bag.
     ///
     /// ```
     #[doc = example_with_store!()]

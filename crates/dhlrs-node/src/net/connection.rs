@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use dhlrs_link::{FRAME_BYTES_MAX, LINK_FRAMES_MAX, LinkId};
+use dhlrs_link::{FRAME_BYTES_MAX, LINK_FRAMES_MAX, LinkId, Medium};
 use dhlrs_transport::{Channel, Received, TransportError, TransportErrorKind};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -28,6 +28,10 @@ const READ_BYTES_MAX: usize = 64 << 10;
 const REPORT_FRAMES: usize = 16;
 /// How long a connection that is being closed may take to send its last frames.
 pub(crate) const DRAIN_MS_MAX: u64 = 2_000;
+
+/// A frame outside the link protocol. From a client, it asks for heartbeats. From a node, it is one: the node is working
+/// on something long. It bypasses the link, because the engine can send nothing during a long turn.
+pub(crate) const HEARTBEAT: Bytes = Bytes::from_static(b"\0busy");
 
 /// The send queue of a connection. Dropping it ends the connection: queued frames are still sent,
 /// for up to [`DRAIN_MS_MAX`].
@@ -68,6 +72,30 @@ pub(crate) fn outbox(channel: &Arc<dyn Channel>) -> (Outbox, Outgoing) {
 }
 
 impl Outbox {
+    /// Returns a function that sends a [`HEARTBEAT`] from any thread, if its argument is set. It returns whether the
+    /// connection is still open. `None`: the medium is too slow for heartbeats.
+    pub(crate) fn heart(&self) -> Option<impl Fn(bool) -> bool + Send + use<>> {
+        self.channel
+            .upgrade()
+            .filter(|channel| channel.medium() != Medium::Slow)?;
+        let (frames, waiting, channel) = (
+            self.frames.downgrade(),
+            self.waiting.clone(),
+            self.channel.clone(),
+        );
+        Some(move |beats: bool| {
+            let (Some(frames), Some(channel)) = (frames.upgrade(), channel.upgrade()) else {
+                return false;
+            };
+            // The queue needs a task, for which the runtime may have no free thread.
+            if beats && waiting.load(Ordering::Acquire) == 0 && !channel.write_now(&[HEARTBEAT]) {
+                waiting.fetch_add(1, Ordering::AcqRel);
+                _ = frames.try_send(HEARTBEAT);
+            }
+            true
+        })
+    }
+
     /// Queues a frame, unless the connection has ended. Returns `false` if the queue is full.
     pub(crate) fn takes(&self, frame: Bytes) -> bool {
         self.waiting.fetch_add(1, Ordering::AcqRel);
@@ -206,10 +234,10 @@ async fn write(
         let mut next = Some(frame);
         let mut sent = 0;
         while let Some(frame) = next.take() {
+            sent += usize::from(frame != HEARTBEAT);
             // A single frame needs no report: the link acknowledges the frames that arrive.
             drop(channel.send(frame).await?);
             waiting.fetch_sub(1, Ordering::AcqRel);
-            sent += 1;
             if sent < REPORT_FRAMES {
                 next = frames.try_recv().ok();
             }

@@ -25,6 +25,7 @@ use crate::error::{Error, NodeError};
 use crate::mailbox::shared::Shared;
 use crate::node::Node;
 use crate::node::start::start;
+use crate::runtime::driver::Patience;
 use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
 use crate::runtime::resolver_tasks::{Code, code};
 
@@ -53,6 +54,7 @@ pub struct NodeBuilder {
     pub(crate) first_admin: Option<PublicKey>,
     pub(crate) store_defaults: StoreDefaults,
     pub(crate) client: bool,
+    pub(crate) patience: Option<Patience>,
     /// Whether a failed link is left out of the log.
     pub(crate) is_quiet: bool,
     pub(crate) relaying: Relaying,
@@ -98,6 +100,7 @@ impl NodeBuilder {
             first_admin: None,
             store_defaults: Arc::new(|options| options),
             client: false,
+            patience: None,
             is_quiet: false,
             relaying: Relaying::default(),
             links_max: None,
@@ -275,6 +278,17 @@ impl NodeBuilder {
     /// its requests.
     pub fn client(mut self, client: bool) -> Self {
         self.client = client;
+        self
+    }
+
+    /// For a client: while its node reports that it is working, calls in flight time out only after this much silence.
+    /// `on_wait` is called about once a second meanwhile.
+    #[doc(hidden)]
+    pub fn patience(mut self, silence: Duration, on_wait: fn()) -> Self {
+        self.patience = Some(Patience {
+            silence_ms: crate::clock::ms(silence),
+            on_wait,
+        });
         self
     }
 

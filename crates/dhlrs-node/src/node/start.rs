@@ -438,6 +438,7 @@ fn wire_driver(
             let what = format!("cannot start the thread of the watchdog: {error}");
             NodeError::caused_by(NodeErrorKind::Storage, what, error)
         })?,
+        patience: builder.patience,
         supervisor,
         _here: here,
     };

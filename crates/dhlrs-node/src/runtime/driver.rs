@@ -27,7 +27,7 @@ use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
 use crate::mailbox::strong_port::StrongPorts;
-use crate::net::connection::{DRAIN_MS_MAX, INBOUND_BYTES_MAX, Outbox, carry, outbox};
+use crate::net::connection::{DRAIN_MS_MAX, HEARTBEAT, INBOUND_BYTES_MAX, Outbox, carry, outbox};
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::opening::Opener;
@@ -70,9 +70,20 @@ pub(crate) struct Driver {
     pub(crate) functions: FunctionTasks,
     pub(crate) state: State,
     pub(crate) watchdog: Watchdog,
+    /// `None`: this node asks for no heartbeats.
+    pub(crate) patience: Option<Patience>,
     pub(crate) supervisor: Supervisor,
     /// Notifies waiting callers when the driver is dropped.
     pub(crate) _here: watch::Sender<()>,
+}
+
+/// How a client waits for a node that sends heartbeats.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Patience {
+    /// The time in ms after a heartbeat at which the calls in flight time out.
+    pub(crate) silence_ms: u64,
+    /// Called for each heartbeat that keeps a call waiting.
+    pub(crate) on_wait: fn(),
 }
 
 /// The state that the driver builds up while it runs.
@@ -285,6 +296,10 @@ impl Driver {
                 permit,
             } => {
                 for bytes in frames {
+                    if bytes == HEARTBEAT {
+                        self.heartbeat(now, link);
+                        continue;
+                    }
                     self.step(
                         now,
                         Input::Link(LinkInput::Frame { link, bytes }),
@@ -345,6 +360,25 @@ impl Driver {
                 self.handle(Input::Tick);
             }
             Command::Shutdown(_) => {}
+        }
+    }
+
+    fn heartbeat(&mut self, now: Time, link: LinkId) {
+        let connection = self.state.connections.get(&link);
+        if let Some(Patience {
+            silence_ms,
+            on_wait,
+        }) = self.patience
+        {
+            if self
+                .engine
+                .prolong_calls(now.monotonic_ms.saturating_add(silence_ms))
+            {
+                on_wait();
+            }
+            self.handle(Input::Advanced { link });
+        } else if let Some(heart) = connection.and_then(|own| own.outbox.as_ref()?.heart()) {
+            self.watchdog.add_heart(link, heart);
         }
     }
 

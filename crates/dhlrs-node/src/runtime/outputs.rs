@@ -159,7 +159,9 @@ impl Driver {
             Output::Work { work, .. } if work.is_read() && self.commands.is_closed() => {}
             Output::Work { store, work } if work.is_replay() => {
                 let cache = self.state.replays.clone();
+                let running = self.watchdog.reads.clone();
                 self.state.work.spawn(async move {
+                    let _running = running;
                     let mut cache = cache.lock_owned().await;
                     let run = tokio::task::spawn_blocking(move || work.run_with(&mut cache));
                     let worked = crate::supervisor::joined(run.await).flatten();
@@ -167,7 +169,11 @@ impl Driver {
                 });
             }
             Output::Work { store, work } => {
-                let run = move || work.run().map(|worked| Input::Worked { store, worked });
+                let running = work.is_read().then(|| self.watchdog.reads.clone());
+                let run = move || {
+                    let _running = running;
+                    work.run().map(|worked| Input::Worked { store, worked })
+                };
                 self.state.work.spawn_blocking(run);
             }
             Output::Member { store, output } => self.strong.send(&store, output),
@@ -280,6 +286,11 @@ impl Driver {
             return;
         };
         connection.is_up = true;
+        if self.patience.is_some()
+            && let Some(heart) = connection.outbox.as_ref().and_then(|outbox| outbox.heart())
+        {
+            heart(true);
+        }
         let (address, is_sealed) = (&connection.address, self.engine.is_sealed(link));
         let sealed = if is_sealed == Some(true) {
             ", sealed"

@@ -1,12 +1,14 @@
 //! Times the turns of the driver's event loop, and logs a stuck turn from a separate thread. The node answers no request
-//! during a turn.
+//! during a turn, so that thread also sends heartbeats to waiting clients.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use dhlrs_engine::Input;
+use dhlrs_engine::{Input, PROLONGED_MS_MAX};
+use dhlrs_link::LinkId;
 use dhlrs_path::StoreName;
 use tracing::warn;
 
@@ -20,6 +22,9 @@ const TURN_S_MAX: u64 = 10;
 pub(crate) struct Watchdog {
     turn: Arc<Mutex<Turn>>,
     times: Arc<TurnTimes>,
+    hearts: Arc<Mutex<BTreeMap<LinkId, Heart>>>,
+    /// Each running read of a worker thread holds a clone.
+    pub(crate) reads: Arc<()>,
     /// `None`: the driver is idle.
     stopwatch: Option<Stopwatch>,
     thread: Option<(SyncSender<()>, JoinHandle<()>)>,
@@ -31,6 +36,9 @@ struct Turn {
     /// The driver's current work. `None`: the driver is idle.
     work: Option<Work>,
 }
+
+/// See [`Outbox::heart`](crate::net::connection::Outbox::heart).
+type Heart = Box<dyn Fn(bool) -> bool + Send>;
 
 /// A description of the work, and the store that the work concerns.
 type Work = (&'static str, Option<StoreName>);
@@ -49,6 +57,11 @@ impl Watchdog {
         let (stop, stopped) = sync_channel(1);
         let watched = turn.clone();
         let ring = times.clone();
+        let (hearts, reads) = (
+            Arc::<Mutex<BTreeMap<LinkId, Heart>>>::default(),
+            Arc::new(()),
+        );
+        let (beating, running) = (hearts.clone(), Arc::downgrade(&reads));
         let watch = move || {
             let mut observer = Observer::default();
             while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
@@ -57,15 +70,27 @@ impl Watchdog {
                 if let Some(line) = observer.look(&turn) {
                     warn!("{line}");
                 }
+                let is_working = match observer.seen {
+                    Some((_, seconds @ 1..)) => seconds * 1_000 < PROLONGED_MS_MAX,
+                    _ => running.strong_count() > 1,
+                };
+                lock(&beating).retain(|_, heart| heart(is_working));
             }
         };
         let thread = thread::Builder::new().name("dhlrs-watchdog".to_owned());
         Ok(Self {
             turn,
             times,
+            hearts,
+            reads,
             stopwatch: None,
             thread: Some((stop, thread.spawn(watch)?)),
         })
+    }
+
+    /// Sends heartbeats to a client while the node works on something long.
+    pub(crate) fn add_heart(&self, link: LinkId, heart: impl Fn(bool) -> bool + Send + 'static) {
+        lock(&self.hearts).insert(link, Box::new(heart));
     }
 
     /// Begins a turn, or records which input the current turn handles next.
@@ -164,8 +189,8 @@ fn describe((what, store): &Work) -> String {
     }
 }
 
-fn lock(turn: &Mutex<Turn>) -> MutexGuard<'_, Turn> {
-    turn.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod failures;
 mod following;
 mod forwards;
 mod gate;
+mod heartbeats;
 mod lifetimes;
 mod lists;
 mod locks;

@@ -41,8 +41,7 @@ async fn library() -> (Node, StoreHandle) {
 }
 
 #[tokio::test]
-async fn the_default_limit_warns_and_all_reads_past_it() {
-    warnings::listen();
+async fn a_search_without_a_limit_is_whole_or_refused() {
     let (_node, store) = shop().await;
     let stamps = BTreeMap::from_iter((0..10_002).map(|n| (format!("s{n:05}"), n)));
     store.set_from("stamps", &stamps).await.unwrap();
@@ -50,23 +49,54 @@ async fn the_default_limit_warns_and_all_reads_past_it() {
 
     let named = search().limit(1_000).await.unwrap();
     assert!(named.more && named.to_types::<i32>().is_ok());
-    let whole = search().filter("$value < 1000").await.unwrap();
-    assert!(!whole.more && whole.to_types::<i32>().is_ok());
+    let whole = search().filter("$value < 10000").await.unwrap();
+    assert_eq!((whole.more, whole.records.len()), (false, 10_000));
     let all: Vec<i32> = search().all().into_types().await.unwrap();
     assert_eq!(all, Vec::from_iter(0..10_002));
     let some = search().limit(10_001).all().into_types::<i32>();
     assert_eq!(some.await.unwrap(), all[..10_001]);
-    assert_eq!(warnings::heard("stamps.s").len(), 0);
 
-    let error = search().await.unwrap().to_types::<i32>().unwrap_err();
+    let error = search().await.unwrap_err();
     assert_eq!(error.refusal(), Some(RefusalKind::TooLarge));
-    assert_eq!(warnings::heard("stamps.s").len(), 1);
-
     let mut results = search().follow().await.unwrap();
-    assert!(soon(results.next()).await.unwrap().unwrap().more);
-    store.set("stamps.s00000", -1).await.unwrap();
-    assert!(soon(results.next()).await.unwrap().unwrap().more);
-    assert_eq!(warnings::heard("stamps.s").len(), 2);
+    assert!(soon(results.next()).await.unwrap().is_err());
+    search().filter("$value < 2").remove().await.unwrap();
+    while soon(results.next()).await.unwrap().is_err() {}
+}
+
+#[tokio::test]
+async fn a_missing_sort_field_does_not_choose_the_records_of_a_removal() {
+    let (_node, store) = library().await;
+    let shortest = store.search("books.*").sort("pages").limit(1);
+    let error = shortest.clone().remove().await.unwrap_err();
+    assert!(
+        error.to_string().contains("`books.c` has no `pages`"),
+        "{error}"
+    );
+    shortest.filter("pages != null").remove().await.unwrap();
+    let rest = store.search("books.*").await.unwrap().records;
+    assert_eq!(String::from_iter(rest.iter().map(Hit::label)), "bc");
+}
+
+#[tokio::test]
+async fn everyday_regular_expressions_work_in_a_live_query() {
+    let (_node, store) = library().await;
+    let names = r#"matches(title, "^\\w{3,30}$") and matches(title, "^\\p{L}{2,40}$")"#;
+    let mut results = store
+        .search("books.*")
+        .filter(names)
+        .follow()
+        .await
+        .unwrap();
+    assert_eq!(
+        soon(results.next()).await.unwrap().unwrap().records.len(),
+        2
+    );
+    store.set("books.c.title", "Ödipus").await.unwrap();
+    assert_eq!(
+        soon(results.next()).await.unwrap().unwrap().records.len(),
+        3
+    );
 }
 
 #[tokio::test]
@@ -187,11 +217,7 @@ async fn a_minus_sorts_each_type_downwards_across_pages() {
         let first = search.clone().await.unwrap();
         let second = search.after(first.after.unwrap()).await.unwrap();
         let labels = first.records.iter().chain(&second.records).map(Hit::label);
-        assert_eq!(String::from_iter(labels), "cba", "{key}");
-        // The record `c` lacks these fields.
-        let kinds = Vec::from_iter(first.note_details.iter().map(|note| note.kind.name()));
-        let wanted = (key != "-lower(title)").then_some("unsorted_first");
-        assert_eq!(kinds, wanted.as_slice(), "{key}");
+        assert_eq!(String::from_iter(labels), "bac", "{key}");
     }
     store.set("books.c.pages", "90").await.unwrap();
     let notes = dhlrs_wire::Note::messages(

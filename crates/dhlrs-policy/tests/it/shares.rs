@@ -103,7 +103,7 @@ fn a_conflict_shows_the_newest_items_that_fit() {
         shown(&lists),
         Some((list((2..most).chain([-1, -2])), Some(2)))
     );
-    let long = |letter: &str| Value::from(letter.repeat(VALUE_BYTES_MAX / 2));
+    let long = |letter: &str| Value::from(letter.repeat(128 << 10));
     let (value, _) = shown(&shares([
         ("all", long("a")),
         ("all", long("b")),
@@ -111,6 +111,15 @@ fn a_conflict_shows_the_newest_items_that_fit() {
     ]))
     .unwrap();
     assert_eq!(value.as_list().unwrap(), [long("b"), 1.into()]);
+}
+
+#[test]
+fn a_conflict_list_grows_beyond_the_limit_of_earlier_releases_only_with_a_larger_value() {
+    let text = |letter: &str, kib: usize| Value::from(letter.repeat(kib << 10));
+    for (kib, kept) in [(256, 0), (300, 2)] {
+        let both = shares([("all", text("a", 100)), ("all", text("b", kib))]);
+        assert_eq!(shown(&both).unwrap().0.as_list().unwrap().len(), kept);
+    }
 }
 
 #[test]

@@ -23,6 +23,10 @@ use crate::{IntentError, Reducer, Replacements};
 /// 4 KiB for its position.
 pub const TRANSACTION_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
 
+/// The maximum number of events in a transaction that may be split. A replica verifies each transaction as a whole, so
+/// short ones let a slow link make progress.
+pub const PART_EVENTS_MAX: usize = 4_096;
+
 /// The edits of one intent as tree ops. Each edit is validated against the result of the earlier edits.
 ///
 /// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are applied. Ops that must all
@@ -400,7 +404,7 @@ impl<'a> Attempt<'a> {
             if node_at(end) != node_at(end - 1) {
                 node_begin = end;
             }
-            while end - begin == TRANSACTION_EVENTS_MAX
+            while end - begin >= PART_EVENTS_MAX
                 || self.bytes_of(begin, end + 1) > TRANSACTION_BYTES_MAX
             {
                 begin = if node_begin > begin { node_begin } else { end };

@@ -1,7 +1,7 @@
 //! Turns positions in a bag into order keys.
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{HomePath, ORDER_KEY_BYTES_MAX, OrderKey, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_feed::{HomePath, ORDER_KEY_BYTES_MAX, OrderKey, TreeOp};
 
 use crate::{Attempt, IntentError};
 
@@ -124,7 +124,7 @@ impl Attempt<'_> {
         let is_long = |key: &OrderKey| key.as_bytes().len() > KEPT_KEY_BYTES_MAX;
         let pairs = sorted.iter().zip(&keys);
         let moved = pairs.filter(|(child, key)| self.key(**child) != **key);
-        let is_crowded = keys.iter().any(is_long) && moved.count() > TRANSACTION_EVENTS_MAX;
+        let is_crowded = keys.iter().any(is_long) && moved.count() > crate::PART_EVENTS_MAX;
         if !is_placed || !keys.windows(2).all(rises) || is_crowded {
             keys = self.spread(sorted.len(), None, None)?;
         }

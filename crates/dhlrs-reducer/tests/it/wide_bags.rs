@@ -6,11 +6,8 @@ use dhlrs_bag::{
     Bag, Branch, Edit, GuardedEdit, Label, Name, Op, Position, Row, SortField, SortKey, SortTerm,
     Value,
 };
-use dhlrs_feed::{
-    HomePath, HomeStep, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX,
-    TreeOp,
-};
-use dhlrs_reducer::{IntentErrorKind, Reducer};
+use dhlrs_feed::{HomePath, HomeStep, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, TreeOp};
+use dhlrs_reducer::{IntentErrorKind, PART_EVENTS_MAX, Reducer};
 
 use crate::intents::{path, set};
 use crate::scene::label;
@@ -184,7 +181,7 @@ fn a_merge_that_takes_several_transactions_is_cut_between_nodes() {
 
     let mut written = BTreeSet::new();
     for transaction in transactions {
-        assert!(transaction.len() <= TRANSACTION_EVENTS_MAX);
+        assert!(transaction.len() <= PART_EVENTS_MAX);
         let nodes: BTreeSet<_> = transaction.iter().map(|op| op.node().id()).collect();
         assert!(written.is_disjoint(&nodes));
         written.extend(nodes);
@@ -220,21 +217,16 @@ fn a_node_with_more_bytes_than_a_transaction_is_cut() {
 }
 
 #[test]
-fn a_sort_of_more_children_than_a_transaction_has_events_can_stand_in_parts() {
+fn a_sort_of_many_children_can_stand_in_parts() {
     let mut writer = Writer::with_full_bag();
     let mut expected = writer.list();
     expected.reverse();
     let sort = sort("list", true);
     let mut attempt = writer.attempt();
-    let refused = attempt.edit(&sort).unwrap_err();
-    assert_eq!(refused.kind(), IntentErrorKind::TooLarge, "{refused}");
     attempt.take_apart(&order(&writer.bag, &sort)).unwrap();
     let transactions = attempt.into_transactions();
     let sizes: Vec<usize> = transactions.iter().map(Vec::len).collect();
-    assert_eq!(
-        sizes,
-        [TRANSACTION_EVENTS_MAX, KEPT - TRANSACTION_EVENTS_MAX]
-    );
+    assert_eq!(sizes, [PART_EVENTS_MAX, KEPT - PART_EVENTS_MAX]);
     writer.write(transactions);
     assert!(writer.list() == expected);
     // The bag is full no more.

@@ -5,8 +5,9 @@ use regex::RegexBuilder;
 
 use super::{Checked, Checker, has};
 use crate::{
-    FieldKind, MISTAKES_MAX, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
+    FieldKind, LARGE_REGEXES_BYTES_MAX, MISTAKES_MAX, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
     expression::{Expression, Field, Fractional, Pattern},
+    limits::SMALL_REGEX_BYTES_MAX,
     rules::{Condition, Holds, MatchedFact, Test},
     syntax::{Comparison, Node, Operator, Tree, Word},
     value::{Builtin, Fallback, is_zone},
@@ -349,11 +350,7 @@ impl Checker<'_> {
             );
             return self.wrong(MistakeKind::Limit, pattern.at, message);
         }
-        let regex = RegexBuilder::new(spelled)
-            .size_limit(REGEX_BYTES_MAX)
-            .dfa_size_limit(REGEX_BYTES_MAX)
-            .build();
-        match regex {
+        match self.compile(spelled) {
             Ok(regex) => {
                 self.regexes.insert(spelled.clone(), regex.clone());
                 let pattern = Pattern(regex);
@@ -364,7 +361,7 @@ impl Checker<'_> {
             }
             Err(regex::Error::CompiledTooBig(_)) => {
                 let message = format_args!(
-                    "this regular expression compiles to more than {REGEX_BYTES_MAX} bytes; use fewer repetitions, such as `a+` instead of `a{{1000}}`"
+                    "this regular expression compiles to more than {REGEX_BYTES_MAX} bytes, or all of them to more than {LARGE_REGEXES_BYTES_MAX}; use fewer repetitions, or `[a-z]` instead of `\\w`"
                 );
                 self.wrong(MistakeKind::Limit, pattern.at, message)
             }
@@ -377,6 +374,28 @@ impl Checker<'_> {
                     "invalid regular expression: {cause}; write `\\\\` before special characters"
                 );
                 self.wrong(MistakeKind::Syntax, pattern.at, message)
+            }
+        }
+    }
+
+    /// The library does not report the size of a regular expression, so each is charged the least limit that it fits.
+    fn compile(&mut self, pattern: &str) -> Result<regex::Regex, regex::Error> {
+        let mut builder = RegexBuilder::new(pattern);
+        builder.dfa_size_limit(SMALL_REGEX_BYTES_MAX);
+        let mut bytes = SMALL_REGEX_BYTES_MAX;
+        loop {
+            match builder.size_limit(bytes).build() {
+                Err(regex::Error::CompiledTooBig(_))
+                    if 2 * bytes <= REGEX_BYTES_MAX.min(self.large_regex_bytes) =>
+                {
+                    bytes *= 2
+                }
+                regex => {
+                    if bytes > SMALL_REGEX_BYTES_MAX {
+                        self.large_regex_bytes -= bytes;
+                    }
+                    return regex;
+                }
             }
         }
     }

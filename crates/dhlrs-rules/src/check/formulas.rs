@@ -16,9 +16,13 @@ pub(crate) fn check(
     nodes: &[Node],
     fields: &BTreeSet<String>,
     are_tests: bool,
+    allows_large_regexes: bool,
 ) -> Checked<Vec<Expression>> {
     let mut checker = Checker::new(text, Use::Alone);
     checker.is_formula = true;
+    if !allows_large_regexes {
+        checker.large_regex_bytes = 0;
+    }
     let fields = fields.iter().map(|name| FactField {
         name: Text::new(name),
         kind: FieldKind::Any,

@@ -5,7 +5,7 @@ use dhlrs_path::{Path, Step};
 
 #[derive(Debug)]
 pub(super) struct FieldPath {
-    steps: Vec<Step<'static>>,
+    pub(super) steps: Vec<Step<'static>>,
     pub(super) attribute: Option<String>,
 }
 

@@ -180,6 +180,7 @@ impl RecordField {
             &Default::default(),
             dhlrs_bag::Timestamp::from_ns(0),
             false,
+            false,
         );
         let field = if matches!(name, LABEL | "")
             || bare.is_ok_and(|bare| bare.first_field() == Some(name))

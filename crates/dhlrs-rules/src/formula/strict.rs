@@ -20,7 +20,7 @@ impl Tests {
     pub(super) fn parse(text: &str, subject: Subject) -> Result<Self, Mistake> {
         let (nodes, fields) = parse(text, &Attributes::new(), subject)?;
         Ok(Self {
-            all: Expression::All(check::formulas::check(text, &nodes, &fields, true)?),
+            all: Expression::All(check::formulas::check(text, &nodes, &fields, true, true)?),
             fields: fields.into_iter().collect(),
         })
     }

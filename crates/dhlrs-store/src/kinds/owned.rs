@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Bag, Change, Edit, Op, Snapshot};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, Note, ReadTree, Refusal, RefusalCause, RefusalKind, views};
+use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
 use crate::port::{Output, Outputs};
 use crate::request::{KindRequest, RequestId};
@@ -43,8 +43,9 @@ impl Ground for OwnedTree<'_> {
         true
     }
 
-    fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<Option<Note>, Refusal> {
-        Ok(self.expiring.record_edit(self.bag, edit))
+    fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<(), Refusal> {
+        self.expiring.record_edit(self.bag, edit);
+        Ok(())
     }
 
     fn take(

@@ -375,7 +375,7 @@ fn page(
             let mut rows = Rows::default();
             let mut matches = match read.view {
                 View::Stored => source.tree.stored_query(pattern),
-                View::Resolve | View::Cached => source.tree.query(pattern),
+                View::Resolve | View::Listing | View::Cached => source.tree.query(pattern),
             };
             if let Some(from) = from {
                 matches = matches.resume(from);
@@ -420,7 +420,7 @@ fn tree_page(
     }
     let mut walk = match read.view {
         View::Stored => node.stored_walk(),
-        View::Resolve | View::Cached => node.walk(),
+        View::Resolve | View::Listing | View::Cached => node.walk(),
     }
     .in_list_order();
     if let Some(from) = from {
@@ -453,7 +453,7 @@ fn tree_page(
 pub(crate) fn seen<'a>(tree: &'a Snapshot, path: &Path<'_>, view: View) -> Option<BagNode<'a>> {
     match view {
         View::Stored => tree.stored_node(path),
-        View::Resolve | View::Cached => tree.node(path),
+        View::Resolve | View::Listing | View::Cached => tree.node(path),
     }
 }
 
@@ -478,7 +478,7 @@ pub(crate) fn scalar_row(tree: &Snapshot, path: &Path<'_>, view: View) -> Option
 pub(crate) fn row(node: &BagNode<'_>, depth: u16, name: String, view: View) -> ReadRow {
     let value = match view {
         View::Stored => node.stored_value(),
-        View::Resolve | View::Cached => node.value(),
+        View::Resolve | View::Listing | View::Cached => node.value(),
     };
     ReadRow {
         depth,
@@ -489,7 +489,7 @@ pub(crate) fn row(node: &BagNode<'_>, depth: u16, name: String, view: View) -> R
         revision: node.revision(),
         children: match view {
             View::Stored => node.stored_len(),
-            View::Resolve | View::Cached => node.len(),
+            View::Resolve | View::Listing | View::Cached => node.len(),
         },
     }
 }

@@ -1,40 +1,44 @@
-//! Reads that run resolvers: for the node at the path, and for every node on the way to it, within the deadline.
+//! Reads that run resolvers: on the way to the path, at the path and below it, within the deadline.
 //!
-//! A read that waits for a resolver is parked in this module. When the answer comes, the read starts again at the
+//! A read that waits for resolvers is parked in this module. When their answers have come, the read starts again at the
 //! beginning of its path, with all answers that it has received so far.
 
-mod notes;
 mod overlays;
 mod resolved_rows;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, BagNode, Content, marks};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_resolver::{
-    Bound, FlightId, LazyNode, Read as Resolution, Request as ResolverRequest, ResolveError,
-    ResolveErrorKind, Resolvers, Slot, Trail,
+    Bound, FlightId, LazyDocument, LazyNode, Read as Resolution, Request as ResolverRequest,
+    ResolveError, ResolveErrorKind, Resolvers, Slot, Trail,
 };
 use dhlrs_trigger::Triggers;
-use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
+use dhlrs_wire::{Note, NoteKind, Read, Refusal, RefusalKind, Reply, Selection, View};
 
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::derivations::Derivations;
 use crate::serving::reads::Reads;
-use crate::serving::resolve::resolved_rows::Located;
+use crate::serving::resolve::resolved_rows::{Located, trail_refusal};
 use crate::state::State;
 
 /// The maximum number of reads that wait for a resolver.
 const WAITING_READS_MAX: usize = 65_536;
+/// The maximum number of resolvers that one read waits for at once.
+const READ_FLIGHTS_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     pub(crate) reads: BTreeMap<RequestId, WaitingRead>,
-    /// Answers of resolvers that the reads have not received yet, the oldest first.
-    pub(crate) answers: VecDeque<(RequestId, Result<Arc<Content>, ResolveError>)>,
+    /// The waits of the reads, by their reader numbers, each with the slot and the path that it waits for.
+    readers: BTreeMap<u64, (RequestId, Slot, Path<'static>)>,
+    last_reader: u64,
+    /// Answers of resolvers that the readers have not received yet, the oldest first.
+    pub(crate) answers: VecDeque<(u64, Result<Arc<Content>, ResolveError>)>,
     /// Paths of unstored, resolver-bound nodes whose cached values must be discarded.
     pub(crate) resets: Vec<Path<'static>>,
     /// Nodes whose refresh interval has passed.
@@ -44,22 +48,38 @@ pub(crate) struct Waiting {
 #[derive(Debug)]
 pub(crate) struct WaitingRead {
     caller: Caller,
-    purpose: Purpose,
-    pub(crate) deadline_ms: u64,
-    /// The resolver results that the read has received, so that it calls no resolver twice.
-    had: BTreeMap<Slot, Arc<Content>>,
-    waits_for: Slot,
+    progress: Progress,
+    /// `None`: the request is a refresh.
+    read: Option<Box<Read>>,
 }
 
 #[derive(Debug)]
-enum Purpose {
-    Read(Box<Read>),
-    Refresh,
+struct Progress {
+    id: RequestId,
+    deadline_ms: u64,
+    /// The resolver results that the read has received, so that it calls no resolver twice.
+    had: BTreeMap<Slot, Arc<Content>>,
+    /// The reader numbers of the answers that the read waits for.
+    readers: BTreeSet<u64>,
+}
+
+impl Progress {
+    fn new(now: Time, id: RequestId, timeout_ms: u64) -> Self {
+        Self {
+            id,
+            deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
+            had: BTreeMap::new(),
+            readers: BTreeSet::new(),
+        }
+    }
 }
 
 impl Waiting {
     pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
-        self.reads.values().map(|read| read.deadline_ms).min()
+        self.reads
+            .values()
+            .map(|read| read.progress.deadline_ms)
+            .min()
     }
 }
 
@@ -89,61 +109,41 @@ impl Resolving<'_> {
             out.push(Output::Answer { id, result });
             return;
         }
-        let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
-        let purpose = Purpose::Read(Box::new(read));
-        self.go_on_reading(
-            now,
-            id,
-            caller.clone(),
-            purpose,
-            deadline_ms,
-            BTreeMap::new(),
-            out,
-        );
+        let progress = Progress::new(now, id, timeout_ms);
+        self.go_on_reading(now, caller.clone(), read, progress, out);
     }
 
-    #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
     fn go_on_reading(
         &mut self,
         now: Time,
-        id: RequestId,
         caller: Caller,
-        purpose: Purpose,
-        deadline_ms: u64,
-        mut had: BTreeMap<Slot, Arc<Content>>,
+        read: Read,
+        mut progress: Progress,
         out: &mut Outputs,
     ) {
-        let Purpose::Read(read) = purpose else { return };
+        let id = progress.id;
         let located = match &read.selection {
             Selection::Pattern(pattern) => self.matches(pattern, read.view),
-            Selection::Path(path) => {
-                self.locate(now, (id, &caller), path, &read, deadline_ms, &mut had, out)
-            }
+            Selection::Path(path) => self.locate(now, &caller, path, &read, &mut progress, out),
         };
         let result = match located {
-            Ok(Located::Waits(waits_for)) => {
-                if self.waiting.reads.len() >= WAITING_READS_MAX {
-                    self.leave_resolvers(now, id, out);
-                    let message = "too many reads are waiting for resolvers: try again";
-                    Err(Refusal::new(RefusalKind::Overloaded, message))
-                } else {
-                    let purpose = Purpose::Read(read);
-                    let waiting = WaitingRead {
-                        caller,
-                        purpose,
-                        deadline_ms,
-                        had,
-                        waits_for,
-                    };
-                    self.waiting.reads.insert(id, waiting);
-                    return;
-                }
+            Ok(Located::Waits) if self.waiting.reads.len() >= WAITING_READS_MAX => {
+                let message = "too many reads are waiting for resolvers: try again";
+                Err(Refusal::new(RefusalKind::Overloaded, message))
+            }
+            Ok(Located::Waits) => {
+                let waiting = WaitingRead {
+                    caller,
+                    progress,
+                    read: Some(Box::new(read)),
+                };
+                self.waiting.reads.insert(id, waiting);
+                return;
             }
             Ok(Located::Here(source)) => {
-                let examined = read.has_several_rows().then(|| read.clone());
-                let mut reply = self.reads.first_page(now, &caller, *read, *source);
-                if let (Reply::Page(page), Some(read)) = (&mut reply, &examined) {
-                    let note = self.read_note(read, &page.rows);
+                let note = self.derived_note(&read);
+                let mut reply = self.reads.first_page(now, &caller, read, *source);
+                if let Reply::Page(page) = &mut reply {
                     page.notes.extend(note);
                 }
                 Ok(reply)
@@ -156,7 +156,21 @@ impl Resolving<'_> {
             }))),
             Err(refusal) => Err(refusal),
         };
+        self.leave_resolvers(&progress, out);
         out.push(Output::Answer { id, result });
+    }
+
+    fn derived_note(&self, read: &Read) -> Option<Note> {
+        let (Selection::Path(top), View::Stored, 1..) = (&read.selection, read.view, read.depth)
+        else {
+            return None;
+        };
+        let path = self
+            .derivations
+            .paths()
+            .find(|path| path.starts_with(top))?;
+        let message = format!("derived values are left out, such as `{path}`");
+        Some(Note::new(NoteKind::DerivedLeftOut, path, message))
     }
 
     /// Whether a read of this path runs a resolver.
@@ -165,48 +179,60 @@ impl Resolving<'_> {
         Ok(!self.derivations.covers(path) && self.next_resolver(&trail)?.is_some())
     }
 
-    /// Follows a path. If the read requests resolution, resolves every node along the path, including the last node.
-    #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
+    /// Follows a path, and runs the resolvers that the read's view asks for.
     fn locate(
         &mut self,
         now: Time,
-        (reader, caller): (RequestId, &Caller),
+        caller: &Caller,
         path: &Path<'static>,
         read: &Read,
-        deadline_ms: u64,
-        had: &mut BTreeMap<Slot, Arc<Content>>,
+        progress: &mut Progress,
         out: &mut Outputs,
     ) -> Result<Located, Refusal> {
         let mut trail = Trail::new(self.state.published.tree.clone(), path);
         // A waiting read starts again on a newer tree.
         caller.check_read(&trail.tree, &Path::ROOT)?;
         let mut root = None;
+        let none = Attributes::new();
         // A derived value takes precedence over a resolver.
-        let resolves = read.view == View::Resolve && !self.derivations.covers(path);
+        let resolves =
+            matches!(read.view, View::Resolve | View::Listing) && !self.derivations.covers(path);
         while resolves && let Some(lazy) = self.next_resolver(&trail)? {
-            let content = match had.get(&lazy.slot) {
-                Some(content) => content.clone(),
-                None => {
-                    let none = Attributes::new();
-                    let arguments = if trail.ends_at(&lazy) {
-                        &read.arguments
-                    } else {
-                        &none
-                    };
-                    match self.ask_resolver(now, reader, &lazy, arguments, deadline_ms, out) {
-                        Resolution::Ready(Ok(content)) => content,
-                        Resolution::Ready(Err(error)) => return Err(refusal(&lazy.place, &error)),
-                        Resolution::Pending => return Ok(Located::Waits(lazy.slot)),
-                    }
-                }
+            let arguments = if trail.ends_at(&lazy) {
+                &read.arguments
+            } else {
+                &none
             };
-            had.insert(lazy.slot.clone(), content.clone());
+            let Some(content) = self.result_of(now, &lazy, arguments, progress, out)? else {
+                return Ok(Located::Waits);
+            };
             let (inside, row) = self.enter(&trail, &lazy, &content)?;
             caller.check_read(&inside.tree, &lazy.place)?;
             trail = inside;
             root = Some(row);
         }
-        self.found(trail, root, read.view)
+        if !resolves || read.view == View::Listing || read.depth == 0 {
+            return self.found(trail, root, read.view);
+        }
+        let mut document = LazyDocument::new(trail, read.depth, self.resolvers.registry())
+            .map_err(trail_refusal)?;
+        loop {
+            let below = document.resolvers(self.bound(), |path| self.derivations.covers(path));
+            let mut results = Vec::new();
+            for lazy in below.map_err(trail_refusal)? {
+                if progress.readers.len() < READ_FLIGHTS_MAX {
+                    let result = self.result_of(now, &lazy, &none, progress, out)?;
+                    results.extend(result.map(|content| (lazy.place, content)));
+                }
+            }
+            if !progress.readers.is_empty() {
+                return Ok(Located::Waits);
+            }
+            if results.is_empty() {
+                return self.found(document.trail, root, read.view);
+            }
+            document.fill(results).map_err(trail_refusal)?;
+        }
     }
 
     /// Returns the cache slot of the resolver that provides the value at a path. A local binding takes precedence over
@@ -227,22 +253,25 @@ impl Resolving<'_> {
         }
     }
 
-    fn ask_resolver(
+    /// Returns the result of a resolver. `None`: the read now waits for it.
+    fn result_of(
         &mut self,
         now: Time,
-        reader: RequestId,
         lazy: &LazyNode<'_>,
         arguments: &Attributes,
-        deadline_ms: u64,
+        progress: &mut Progress,
         out: &mut Outputs,
-    ) -> Resolution {
+    ) -> Result<Option<Arc<Content>>, Refusal> {
+        if let Some(content) = progress.had.get(&lazy.slot) {
+            return Ok(Some(content.clone()));
+        }
         let bound = Bound {
             bindings: &self.state.config.bindings,
             own: &self.state.head.materialised,
         };
         let Some(source) = lazy.source(bound, &self.state.published.tree) else {
             let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver no longer exists");
-            return Resolution::Ready(Err(error));
+            return Err(refusal(&lazy.place, &error));
         };
         let none = Attributes::new();
         let request = ResolverRequest {
@@ -253,11 +282,21 @@ impl Resolving<'_> {
             arguments,
         };
         let mut outputs = Vec::new();
+        self.waiting.last_reader += 1;
+        let reader = self.waiting.last_reader;
         let read = self
             .resolvers
-            .read(now, &request, reader.0, deadline_ms, &mut outputs);
+            .read(now, &request, reader, progress.deadline_ms, &mut outputs);
         self.resolver_outputs(outputs, out);
-        read
+        let Resolution::Ready(result) = read else {
+            let wait = (progress.id, lazy.slot.clone(), lazy.place.clone());
+            self.waiting.readers.insert(reader, wait);
+            progress.readers.insert(reader);
+            return Ok(None);
+        };
+        let content = result.map_err(|error| refusal(&lazy.place, &error))?;
+        progress.had.insert(lazy.slot.clone(), content.clone());
+        Ok(Some(content))
     }
 
     pub(crate) fn refresh(
@@ -315,7 +354,7 @@ impl Resolving<'_> {
         let mut outputs = Vec::new();
         self.resolvers.invalidate(&slot, &mut outputs);
         self.resolver_outputs(outputs, out);
-        let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
+        let mut progress = Progress::new(now, id, timeout_ms);
         let lazy = LazyNode {
             taken: target.depth(),
             place: node
@@ -325,18 +364,14 @@ impl Resolving<'_> {
             slot,
             named: None,
         };
-        let none = Attributes::new();
-        let read = self.ask_resolver(now, id, &lazy, &none, deadline_ms, out);
-        let result = match read {
-            Resolution::Ready(Ok(_)) => Ok(Reply::Done),
-            Resolution::Ready(Err(error)) => Err(refusal(&target, &error)),
-            Resolution::Pending => {
+        let result = match self.result_of(now, &lazy, &Attributes::new(), &mut progress, out) {
+            Ok(Some(_)) => Ok(Reply::Done),
+            Err(refusal) => Err(refusal),
+            Ok(None) => {
                 let waiting = WaitingRead {
                     caller: caller.clone(),
-                    purpose: Purpose::Refresh,
-                    deadline_ms,
-                    had: BTreeMap::new(),
-                    waits_for: lazy.slot,
+                    progress,
+                    read: None,
                 };
                 self.waiting.reads.insert(id, waiting);
                 return;
@@ -360,39 +395,26 @@ impl Resolving<'_> {
 
     /// Gives the resolvers' answers to the reads that wait for them.
     pub(crate) fn answer_readers(&mut self, now: Time, out: &mut Outputs) {
-        while let Some((id, result)) = self.waiting.answers.pop_front() {
-            let Some(waiting) = self.waiting.reads.remove(&id) else {
+        while let Some((reader, result)) = self.waiting.answers.pop_front() {
+            let Some((id, slot, place)) = self.waiting.readers.remove(&reader) else {
                 continue;
             };
-            let WaitingRead {
-                caller,
-                purpose,
-                deadline_ms,
-                mut had,
-                waits_for,
-            } = waiting;
-            match (result, purpose) {
-                (Err(error), _) => {
-                    let path = match &waits_for {
-                        Slot::Missing(path) => path.clone(),
-                        Slot::Node(node) => self
-                            .state
-                            .published
-                            .tree
-                            .node_by_id(*node)
-                            .map_or_else(Path::default, |node| node.path()),
-                    };
-                    let result = Err(refusal(&path, &error));
-                    out.push(Output::Answer { id, result });
-                }
-                (Ok(_), Purpose::Refresh) => out.push(Output::Answer {
-                    id,
-                    result: Ok(Reply::Done),
-                }),
-                (Ok(content), purpose) => {
-                    had.insert(waits_for, content);
-                    self.go_on_reading(now, id, caller, purpose, deadline_ms, had, out);
-                }
+            let Some(mut waiting) = self.waiting.reads.remove(&id) else {
+                continue;
+            };
+            waiting.progress.readers.remove(&reader);
+            let result = result.map(|content| waiting.progress.had.insert(slot, content));
+            if let Err(error) = result {
+                self.leave_resolvers(&waiting.progress, out);
+                let result = Err(refusal(&place, &error));
+                out.push(Output::Answer { id, result });
+            } else if !waiting.progress.readers.is_empty() {
+                self.waiting.reads.insert(id, waiting);
+            } else if let Some(read) = waiting.read {
+                self.go_on_reading(now, waiting.caller, *read, waiting.progress, out);
+            } else {
+                let result = Ok(Reply::Done);
+                out.push(Output::Answer { id, result });
             }
         }
     }

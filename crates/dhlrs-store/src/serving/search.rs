@@ -6,6 +6,7 @@ mod criteria;
 mod cursor;
 pub(crate) mod index;
 pub(crate) mod indexes;
+mod lazy_fields;
 mod live;
 mod notes;
 mod order;
@@ -20,9 +21,12 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Timestamp};
 use dhlrs_clock::Time;
-use dhlrs_wire::{Answer, LiveSearch, Refusal, RefusalKind, Reply, Revision, Search, Searched};
+use dhlrs_wire::{
+    Answer, LiveSearch, Refusal, RefusalKind, Reply, Revision, Search, SearchPurpose, Searched,
+};
 use index::IndexedField;
 use indexes::Indexes;
+use lazy_fields::LazyFields;
 use live::LiveQueries;
 use plan::Shortcuts;
 use touched::TreePair;
@@ -84,12 +88,7 @@ impl Searches {
             return out.push(Output::Answer { id, result });
         }
         let shortcuts = self.shortcuts(&state.published.tree, &asked);
-        if let Some(outcome) = scan::run_quickly(
-            &state.published.tree,
-            &shortcuts,
-            &asked.search,
-            timestamp(now),
-        ) {
+        if let Some(outcome) = scan::run_quickly(state, &shortcuts, &asked.search, timestamp(now)) {
             self.note_running(state, asked);
             return self.finish(
                 state,
@@ -230,7 +229,9 @@ impl Searches {
             }
             let shortcuts = self.shortcuts(&state.published.tree, &asked);
             let search = asked.search.clone();
-            let search = Box::new(move || scan::run(&tree, &shortcuts, &search, timestamp(now)));
+            let lazy = LazyFields::of(state, &search.pattern);
+            let search =
+                Box::new(move || scan::run(&tree, &shortcuts, lazy, &search, timestamp(now)));
             self.note_running(state, asked);
             out.push(Output::Work(Work(Task::Search(Box::new(Job {
                 id,
@@ -267,7 +268,7 @@ impl Searches {
     fn shortcuts(&self, tree: &dhlrs_bag::Tree, asked: &Asked) -> Shortcuts {
         // Indexes and live queries know records by label, so they cover neither a position nor a list of scalars.
         let bag = tree.node(&asked.search.pattern.literal_prefix());
-        if scan::always_scans(&asked.search) || !bag.is_some_and(|bag| bag.is_bag()) {
+        if asked.search.purpose == SearchPurpose::Removal || !bag.is_some_and(|bag| bag.is_bag()) {
             return Shortcuts::default();
         }
         Shortcuts {

@@ -233,19 +233,15 @@ impl Watches {
             watch.kinds.0.iter().copied().collect()
         };
         // If a branch that contains a watched path changes, the watch receives that change as a whole.
-        let (found, is_pattern) = match (&target, &watch.selection) {
-            (Target::Pattern(pattern), Selection::Pattern(_)) => {
-                (Target::Pattern(pattern.without_query()), true)
-            }
-            (other, _) => (other.clone(), false),
-        };
+        let is_pattern = matches!(watch.selection, Selection::Pattern(_));
+        let mut selector = Selector::new(target, kinds).with_descendants();
+        let found = selector.scope();
         // The index must see every change that moves a followed node. Change kinds are filtered later.
         let interest = self.interests.insert(id.0, found.clone(), Kinds::ALL);
         if interest.is_err() {
             return false;
         }
         let finder = is_pattern.then(|| Selector::new(found, Kinds::ALL));
-        let mut selector = Selector::new(target, kinds);
         if let Some(place) = at {
             selector.resume_at(place);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{BagNode, Edit, NodeId, Precondition, Tree, marks};
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind, Ttl};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Ttl};
 
 use crate::durable::deadline::Deadline;
 use crate::state::deadlines::Deadlines;
@@ -57,7 +57,7 @@ impl<'a> Expiring<'a> {
             } else if path.query().is_some() {
                 "an attribute cannot expire, only its bag node"
             } else if ttl.is_some_and(|ttl| !(1..=Ttl::MS_MAX).contains(&ttl.ms)) {
-                "a TTL must be between 1ms and 365d"
+                "a TTL must be between 1ms and 100y"
             } else {
                 continue;
             };
@@ -75,8 +75,8 @@ impl<'a> Expiring<'a> {
         })
     }
 
-    /// Records an edit that is about to be applied. Returns a note if it clears a TTL, and the write gives no new one.
-    pub(crate) fn record_edit(&mut self, tree: &Tree, edit: &Edit) -> Option<Note> {
+    /// Records an edit that is about to be applied.
+    pub(crate) fn record_edit(&mut self, tree: &Tree, edit: &Edit) {
         if let Edit::Set {
             path,
             content: Some(_),
@@ -89,13 +89,7 @@ impl<'a> Expiring<'a> {
             && self.read.clears_deadline(path)
         {
             self.record.push((node.id(), None));
-            if Extra::ttls(self.edits.extras).all(|(given, _)| given != path) {
-                let message =
-                    format!("this write has cleared the TTL of `{path}`, so it no longer expires");
-                return Some(Note::new(NoteKind::TtlCleared, path, message));
-            }
         }
-        None
     }
 
     /// Returns the deadlines that the write sets or clears. `tree` already includes all edits of the write.

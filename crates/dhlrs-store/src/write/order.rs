@@ -252,9 +252,9 @@ pub(crate) trait Ground {
         false
     }
 
-    /// Announces the edit whose ops are applied next. Returns a note on a side effect of the edit.
-    fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<Option<Note>, Refusal> {
-        Ok(None)
+    /// Announces the edit whose ops are applied next.
+    fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<(), Refusal> {
+        Ok(())
     }
 
     /// Applies the ops of one edit.
@@ -301,17 +301,11 @@ pub(crate) fn order(
                 may_part,
                 is_last: place + 1 == parts,
             };
-            let mut side_effect = None;
             match part {
-                Part::Edit(edit) => side_effect = ground.prepare(&edit.edit, &ops)?,
+                Part::Edit(edit) => ground.prepare(&edit.edit, &ops)?,
                 Part::Add(_, amount) => stands.adds = Some(amount),
             }
-            let mut notes = Vec::new();
-            if edits.origin == WriteOrigin::Caller {
-                notes.extend(side_effect);
-            }
             let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
-            Note::merge(&mut ordered.notes, notes);
             Ok((ops, changes))
         });
         let taken = taken.map_err(|refusal| match parts {

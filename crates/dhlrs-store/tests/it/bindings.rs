@@ -1,8 +1,11 @@
 //! A bound node takes no content, read or not, until it is materialised; then it is its own.
 
 use dhlrs_bag::{Attributes, Branch, Content, Edit, GuardedEdit, Label, Row, Value};
-use dhlrs_resolver::{Binding, Limits, Registry, ResolverOptions, Resolvers};
-use dhlrs_store::{Config, Input};
+use dhlrs_resolver::{
+    Binding, DOCUMENT_RESOLVERS_MAX, Limits, Registry, ResolveError, ResolveErrorKind,
+    ResolverOptions, Resolvers,
+};
+use dhlrs_store::{Config, Input, Output};
 use dhlrs_wire::{Refusal, RefusalKind, Request, View};
 
 use crate::bench::{Bench, config, intent, local, page, path, read, set, written};
@@ -327,4 +330,67 @@ fn a_node_materialised_with_its_stored_value_stays_writable_after_a_restart() {
     bench.set("p.ann", 7);
     restart(&mut bench);
     assert_eq!(got(&mut bench, "p.ann"), Some(Value::Int(7)));
+}
+
+fn with_bound_nodes(count: usize) -> Bench {
+    let mut bench = bench();
+    let rows = (0..count).map(|n| Row::value(0, label(&format!("n{n}")), Value::Null));
+    bench
+        .write(vec![set("p", Branch::from_rows(rows).unwrap())])
+        .unwrap();
+    bench.outputs.clear();
+    bench
+}
+
+#[test]
+fn a_document_has_more_resolved_values_than_a_store_has_calls_in_flight() {
+    let mut bench = with_bound_nodes(1_500);
+    let id = bench.request_of(local(), read("", 64, View::Resolve));
+    let mut calls = 0;
+    while let Some(at) = bench
+        .outputs
+        .iter()
+        .rposition(|output| matches!(output, Output::Resolve { .. }))
+    {
+        let Output::Resolve { flight, call } = bench.outputs.remove(at) else {
+            unreachable!()
+        };
+        let result = Ok(call.path.last().unwrap().to_string().into());
+        bench.handle(Input::Resolved { flight, result });
+        calls += 1;
+    }
+    let rows = page(bench.answer(id).unwrap().unwrap()).rows;
+    let resolved = rows
+        .iter()
+        .filter(|row| row.value == Some(row.name.as_str().into()));
+    // The two rates have no stored bag node.
+    assert_eq!((resolved.count(), calls), (1_502, 1_502));
+}
+
+#[test]
+fn a_failed_resolver_refuses_the_document_and_ends_its_other_calls() {
+    let mut bench = with_bound_nodes(3);
+    let id = bench.request_of(local(), read("p", 64, View::Resolve));
+    let flight = flights(&bench)[1];
+    let result = Err(ResolveError::new(ResolveErrorKind::Failed, "down"));
+    bench.handle(Input::Resolved { flight, result });
+    let cancelled = bench
+        .outputs
+        .iter()
+        .filter(|output| matches!(output, Output::CancelResolve(_)));
+    assert_eq!(cancelled.count(), 2);
+    let refusal = bench.answer(id).unwrap().unwrap_err();
+    assert!(
+        refusal.message().starts_with("p.n1 cannot be resolved"),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn a_document_with_too_many_resolvers_is_refused_and_its_listing_is_not() {
+    let mut bench = with_bound_nodes(DOCUMENT_RESOLVERS_MAX + 1);
+    let refusal = bench.read("p", 64, View::Resolve).unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::TooLarge);
+    assert!(bench.read("p", 64, View::Listing).is_ok());
+    assert_eq!(flights(&bench), []);
 }

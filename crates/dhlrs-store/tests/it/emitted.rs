@@ -105,7 +105,7 @@ fn more_than_a_transaction_holds_is_refused() {
     let refused = bench.ask(local(), Request::Write(Box::new(intent)));
     assert_eq!(refused.unwrap_err().kind(), RefusalKind::TooLarge);
     let large = OtherEvent::new("k", vec![0; 200_000]).unwrap();
-    let refused = emit(bench, vec![large; 2]).unwrap_err();
+    let refused = emit(bench, vec![large; 3]).unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::TooLarge);
     assert_eq!(bench.shown("a"), None);
     assert_eq!(emitted(bench).len(), 1_000, "a page of them");

@@ -139,7 +139,7 @@ fn a_nested_result_is_cached_and_the_enclosing_branch_stays_whole() {
     let again = ask(&mut bench, "shop.tea");
     assert_eq!(told(&mut bench, again), "shop.tea 5");
     assert_eq!(calls(&bench), 0);
-    let around = bench.read("shop", 1, View::Resolve).unwrap();
+    let around = bench.read("shop", 1, View::Listing).unwrap();
     assert_eq!(around.rows[1].value, Some(Value::Null));
     // Invalidating the enclosing bag also invalidates the nested resolver.
     let path = path("shop");
@@ -225,4 +225,37 @@ fn nothing_is_written_and_no_revision_taken() {
     let refused = refused.unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::Invalid);
     assert!(refused.message().contains("refresh shop"), "{refused}");
+}
+
+#[test]
+fn a_document_has_the_results_of_resolvers_within_results() {
+    let mut bench = shop(0);
+    let id = bench.request_of(local(), read("", 64, View::Resolve));
+    answer(&mut bench, naming("tea", resolver("price", 0)));
+    let (_, place, unit) = answer(&mut bench, Value::Int(5));
+    assert_eq!((place, unit), (path("shop.tea"), Some("kg".into())));
+    let rows = page(bench.answer(id).unwrap().unwrap()).rows;
+    assert_eq!((&*rows[2].name, &rows[2].value), ("tea", &Some(5.into())));
+}
+
+#[test]
+fn a_document_without_an_end_is_refused() {
+    let mut bench = shop(0);
+    let id = bench.request_of(local(), read("shop", 64, View::Resolve));
+    while calls(&bench) > 0 {
+        answer(&mut bench, naming("more", resolver("price", 0)));
+    }
+    let refusal = bench.answer(id).unwrap().unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::Resolver);
+}
+
+#[test]
+fn a_document_runs_no_resolver_that_only_the_configuration_may_use() {
+    let mut bench = shop(0);
+    let id = bench.request_of(local(), read("shop", 64, View::Resolve));
+    answer(&mut bench, naming("key", resolver("secret", 0)));
+    assert_eq!(
+        (told(&mut bench, id), calls(&bench)),
+        ("shop branch".to_owned(), 0)
+    );
 }

@@ -216,3 +216,19 @@ fn only_a_live_query_with_now_is_outdated_by_time() {
     let id = asker.again(&mut bench.store, &recent);
     assert_eq!(asker.result(&mut bench.store, id).page.rows, []);
 }
+
+#[test]
+fn an_index_does_not_hide_a_value_that_is_not_resolved() {
+    let (config, resolvers) = crate::bindings::configured();
+    let mut bench = Bench::of(config, resolvers);
+    index(&mut bench.store, "p.*", &["ring"]);
+    bench.set("p.a", dhlrs_bag::Value::Null);
+    let ask = |bench: &mut Bench| {
+        let (mut asker, search) = (Asker::default(), search("p.*", "ring == 1", None));
+        let id = asker.send(&mut bench.store, Request::Search(Box::new(search)));
+        asker.answer(&mut bench.store, id)
+    };
+    assert_eq!(ask(&mut bench).unwrap_err().kind(), RefusalKind::Invalid);
+    crate::bindings::resolve(&mut bench, "p.a", crate::bindings::branch());
+    assert!(ask(&mut bench).is_ok());
+}

@@ -14,7 +14,7 @@ fn a_sort_by_itself_may_take_more_events_than_one_transaction_has() {
     mesh.link(0, 1);
     let count = TRANSACTION_EVENTS_MAX + 100;
     for half in [0..count / 2, count / 2..count] {
-        let rows = half.map(|n| Row::bag(0, Label::new(&format!("r{n:04}")).unwrap()));
+        let rows = half.map(|n| Row::bag(0, Label::new(&format!("r{n:05}")).unwrap()));
         let branch = Branch::from_rows(rows.collect::<Vec<_>>()).unwrap();
         let path = path("list");
         let merge = Edit::Merge { path, branch };

@@ -153,3 +153,30 @@ fn a_path_below_a_resolver_invalidates_its_result() {
         tree.invalidate("next.width").unwrap();
     }
 }
+
+#[test]
+fn a_section_is_read_with_its_resolved_fields() {
+    let mut tree = tree();
+    tree.set("main.width", 800).unwrap();
+    let tabs = |_: &_| Ok(window(0).tabs);
+    tree.resolve("main.tabs", Duration::ZERO, tabs).unwrap();
+    assert_eq!(tree.get_into("main").unwrap(), Some(window(800)));
+}
+
+#[test]
+fn a_trigger_on_a_section_sees_its_fields_and_a_new_section_once() {
+    for pattern in ["windows.main", "windows.*"] {
+        let (mut tree, (sender, seen)) = (tree(), mpsc::channel());
+        tree.on(pattern, move |event, _| {
+            sender.send(event.path().to_string()).unwrap();
+            Flow::Continue
+        })
+        .unwrap();
+        tree.set_from("windows.main", &window(800)).unwrap();
+        tree.set("windows.main.width", 640).unwrap();
+        assert_eq!(
+            Vec::from_iter(seen.try_iter()),
+            ["windows.main", "windows.main.width"]
+        );
+    }
+}

@@ -135,6 +135,14 @@ proptest! {
                     let kinds = kind.map_or(Kinds::ALL, Kinds::of);
                     let subscription = Subscription::to(target.clone()).kinds(kinds);
                     let id = calls.on(&mut triggers, &name.to_string(), subscription);
+                    // A trigger covers the inside of its matches, unless it has both wildcards and chosen kinds.
+                    let target = match target {
+                        Target::Pattern(own) if kind.is_none() || !own.as_str().contains('*') => {
+                            let text = format!("{own}.**");
+                            Target::Pattern(text.trim_start_matches('.').parse().unwrap())
+                        }
+                        other => other,
+                    };
                     interests.insert(name as u64, target.clone(), kinds).unwrap();
                     live.push((name, id, Selector::new(target.clone(), kinds), target, kinds));
                 }

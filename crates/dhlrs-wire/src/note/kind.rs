@@ -22,7 +22,7 @@ macro_rules! kinds {
         impl NoteKind {
             pub const ALL: &[Self] = &[$(Self::$kind),*];
 
-            /// The kind's name in JSON, such as `dotted_label`. It never changes.
+            /// The kind's name in JSON, such as `unknown_field`. It never changes.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -40,10 +40,6 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// The dots of an IP or e-mail address have split it into several labels.
-    Dots "dots" "if you meant one label, write its dots as \\.",
-    /// A removal found nothing, but a label matches with its dots.
-    DottedLabel "dotted_label" "write the dots of a label as \\.",
     /// A merge policy has kept another value.
     Overruled "overruled" "to claim a path, write it with `if_missing`",
     /// An offline replica already had the value, and has written nothing.
@@ -52,14 +48,8 @@ kinds! {
     TextAmongNumbers "text_among_numbers" "remove the bag node, and then write only numbers",
     /// A write has closed the conflict of a removed record without one of its edits.
     EditsDismissed "edits_dismissed" "the values stay in the path's history until it is compacted",
-    /// A write without a TTL has replaced a bag node that had one.
-    TtlCleared "ttl_cleared" "give the TTL with each such write, or use `update`, which keeps it",
-    /// A read shows null for a value that no read has resolved yet.
-    Unresolved "unresolved" "read that path itself to resolve it",
     /// A read of stored data leaves out a derived value.
     DerivedLeftOut "derived_left_out" "read that path directly to get its current value",
-    /// The pattern of a watch ends in `*`, so it misses the changes inside records.
-    FieldsUnwatched "fields_unwatched" "end the pattern in `**`",
     /// An export shows one side of a conflict.
     OpenConflicts "open_conflicts" "`conflicts` lists the other values",
     /// The replicas are in sync, but no peer has some files of this node.
@@ -68,8 +58,6 @@ kinds! {
     UnknownField "unknown_field" "check the spelling",
     /// A value has a type that does not fit its use in a query.
     TypeMismatch "type_mismatch" "compare the field only with values of the same type",
-    /// A query sorts downwards, and begins with records that lack the field.
-    UnsortedFirst "unsorted_first" "add `FIELD != null` to the filter",
     /// Other shards have further keys of the queried map.
     OtherShards "other_shards" "to read all shards, use the cluster's map API",
 }
@@ -85,10 +73,6 @@ impl NoteKind {
             Self::UnchangedOffline => (
                 "--confirm writes the value anyway",
                 "the option `confirm` writes the value anyway",
-            ),
-            Self::TtlCleared => (
-                "give --ttl with each `set`, or set only the changed fields",
-                "give the TTL with each such write, or use `update`, which keeps it",
             ),
             Self::FilesOnlyHere => (
                 "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",

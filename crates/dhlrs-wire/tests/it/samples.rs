@@ -172,7 +172,7 @@ fn requests() -> Vec<Request> {
             view,
             arguments: attributes(),
             tree: match view {
-                View::Resolve => ReadTree::Present,
+                View::Resolve | View::Listing => ReadTree::Present,
                 View::Cached => ReadTree::Reduced("records".parse().unwrap()),
                 View::Stored => ReadTree::Past(stamp()),
             },
@@ -405,7 +405,7 @@ pub(crate) fn outcome() -> WriteOutcome {
     outcome.skipped = 4;
     outcome.refusals = vec![Refusal::new(RefusalKind::Exists, "a.b is there already")];
     outcome.replaced = vec![ReplacedBag::new("a.c".to_owned(), 2)];
-    outcome.notes = vec![Note::new(NoteKind::Dots, &path("a"), "split")];
+    outcome.notes = vec![Note::new(NoteKind::Overruled, &path("a"), "split")];
     outcome
 }
 

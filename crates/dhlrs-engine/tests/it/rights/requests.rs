@@ -185,6 +185,7 @@ fn reads(top: &str) -> [R; 12] {
         prefers_json: false,
         counts: true,
         limit: 9,
+        purpose: dhlrs_wire::SearchPurpose::Page,
         after: None,
     };
     let live = Box::new(LiveSearch {

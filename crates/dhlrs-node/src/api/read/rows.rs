@@ -73,7 +73,8 @@ impl RowStream {
         self.changed
     }
 
-    /// Notes on values that the read does not show, such as those that are not resolved yet.
+    /// The note on derived values that a read of stored values leaves out.
+    #[doc(hidden)]
     #[must_use]
     pub fn notes(&self) -> &[Note] {
         &self.notes

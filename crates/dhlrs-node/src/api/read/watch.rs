@@ -11,8 +11,8 @@ use dhlrs_engine::CallId;
 use dhlrs_engine::Input;
 use dhlrs_path::{ParsePathError, StoreName};
 use dhlrs_wire::{
-    Delivery, Kinds, LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Revision,
-    RevisionFrom, Selection, Watch as WatchRequest, WatchedChanges,
+    Delivery, Kinds, LiveSearch, Refusal, RefusalKind, Reply, Revision, RevisionFrom, Selection,
+    Watch as WatchRequest, WatchedChanges,
 };
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
@@ -68,7 +68,7 @@ impl WatchBuilder {
         self
     }
 
-    /// Reports only these kinds of change.
+    /// Reports only these kinds of change. With a pattern, it reports them only for the matches, not for their descendants.
     pub fn kinds(mut self, kinds: impl IntoIterator<Item = ChangeKind>) -> Self {
         self.kinds = Kinds(kinds.into_iter().collect());
         self
@@ -107,30 +107,6 @@ impl WatchBuilder {
         self.timeout = timeout;
         self
     }
-
-    /// The note on a pattern that matches records, but not their fields. Whoever names kinds has chosen with care.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn note(&self) -> Option<Note> {
-        let Ok(Selection::Pattern(pattern)) = &self.selection else {
-            return None;
-        };
-        let ends_in_star =
-            pattern.step_texts().next_back() == Some("*") && pattern.query().is_none();
-        (ends_in_star && self.kinds.0.is_empty() && self.live.is_none()).then(|| {
-            let message = format!(
-                "a watch of `{pattern}` does not report changes inside the bags that it matches"
-            );
-            Note::new(
-                NoteKind::FieldsUnwatched,
-                &pattern.literal_prefix(),
-                message,
-            )
-            .with_remedy(format!(
-                "to follow the fields of records, watch `{pattern}*`"
-            ))
-        })
-    }
 }
 
 impl IntoFuture for WatchBuilder {
@@ -139,7 +115,6 @@ impl IntoFuture for WatchBuilder {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let bag_note = self.note().map(Box::new);
             let mut watch = WatchRequest {
                 selection: self.selection?,
                 from: self.from,
@@ -168,11 +143,7 @@ impl IntoFuture for WatchBuilder {
                 };
                 match before_last_number(&watch.selection) {
                     Some(wider) if self.covers_positions && has_position => watch.selection = wider,
-                    _ => {
-                        let mut begun = begun?;
-                        begun.bag_note = bag_note;
-                        return Ok(begun);
-                    }
+                    _ => return begun,
                 }
             }
         })
@@ -252,7 +223,6 @@ async fn begin(
         then: None,
         last_missed: None,
         over: false,
-        bag_note: None,
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
     match begun.ok_or_else(|| handle.shared.closed())?? {
@@ -283,8 +253,6 @@ pub struct Watch {
     then: Option<WatchEvent>,
     last_missed: Option<Revision>,
     over: bool,
-    /// Logged when the first bag arrives: for plain values, the pattern is right.
-    bag_note: Option<Box<Note>>,
 }
 
 /// An item of a [`Watch`].
@@ -428,13 +396,6 @@ impl Stream for Watch {
                 return Poll::Ready(None);
             }
             let delivery = ready!(this.incoming.poll_recv(context));
-            if let Some(Delivery::Changes(piece)) = &delivery
-                && let Some(note) = this
-                    .bag_note
-                    .take_if(|_| piece.changes.iter().any(|change| change.new.is_branch()))
-            {
-                this.life.shared.notes.log(&[*note]);
-            }
             if let Some(event) = this.take(delivery) {
                 return Poll::Ready(Some(event));
             }

@@ -5,7 +5,6 @@ use dhlrs_json::document::{content_json, last_label, record_json};
 use dhlrs_path::Path;
 use dhlrs_wire::{Note, ReadRow, Refusal, RefusalKind, Revision};
 use serde::de::DeserializeOwned;
-use tracing::warn;
 
 use crate::api::read::rows::RowStream;
 use crate::api::typed::structs::to_type;
@@ -51,37 +50,17 @@ impl Hits {
     ///
     /// # Errors
     ///
-    /// `WrongType`, with the path of the first field that does not fit. `TooLarge` if the search has set no
-    /// [`limit`](super::SearchBuilder::limit), and further records match.
+    /// `WrongType`, with the path of the first field that does not fit. `TooLarge` if the result has
+    /// reached 16 MiB before its [`limit`](super::SearchBuilder::limit).
     pub fn to_types<T: DeserializeOwned>(&self) -> Result<Vec<T>, Error> {
-        if self.is_cut_by_default() {
-            return Err(Refusal::new(RefusalKind::TooLarge, self.cut_message()).into());
-        }
-        // The size limit has truncated the result before the record limit was reached.
         if self.more && Some(self.records.len()) < self.limit {
-            self.warn_of_cut();
+            let message = format!(
+                "the query ends after {} records, but more records match: read them with `all`, or choose fewer `fields`",
+                self.records.len()
+            );
+            return Err(Refusal::new(RefusalKind::TooLarge, message).into());
         }
         self.records.iter().map(Hit::to_type).collect()
-    }
-
-    pub(super) const fn is_cut_by_default(&self) -> bool {
-        self.more && self.limit.is_none()
-    }
-
-    pub(super) fn warn_of_cut(&self) {
-        let last = self.records.last().map(|hit| hit.path.as_str());
-        warn!(last, "{}", self.cut_message());
-    }
-
-    fn cut_message(&self) -> String {
-        let remedy = match self.limit {
-            Some(_) => "choose fewer `fields`",
-            None => "set a `limit`",
-        };
-        format!(
-            "the query ends after {} records, but more records match: read them with `all`, or {remedy}",
-            self.records.len()
-        )
     }
 
     /// Whether a reader of both results would see a difference.

@@ -150,9 +150,6 @@ impl SearchFollower {
                 .as_ref()
                 .is_none_or(|last| last.differs_from(&hits))
             {
-                if hits.is_cut_by_default() && !self.last.as_ref().is_some_and(|last| last.more) {
-                    hits.warn_of_cut();
-                }
                 return Some(Ok(self.last.insert(hits).clone()));
             }
         }

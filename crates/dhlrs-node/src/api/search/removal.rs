@@ -1,7 +1,7 @@
 //! The removal of the records that a search finds.
 
 use dhlrs_bag::{Edit, GuardedEdit, marks};
-use dhlrs_wire::{EXTRAS_MAX, Note, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
+use dhlrs_wire::{EXTRAS_MAX, Note, RefusalKind, Revision, SEARCH_RECORDS_MAX};
 
 use super::{Hit, SearchBuilder};
 use crate::error::Error;
@@ -24,8 +24,9 @@ impl SearchBuilder {
     ///
     /// # Errors
     ///
-    /// `Invalid` if the search has matches and a [note](super::Hits::note_details). Also the errors of the search and of a
-    /// write. Records are removed in transactions of 256, so some may have been removed before the error.
+    /// `Invalid` if the search has matches and a [note](super::Hits::note_details), or if a record matches only because it
+    /// lacks a field that the filter does not compare with null. Also the errors of the search and of a write.
+    /// Records are removed in transactions of 256, so some may have been removed before the error.
     pub async fn remove(self) -> Result<Removed, Error> {
         self.remove_with_reason(None).await
     }
@@ -33,17 +34,9 @@ impl SearchBuilder {
     /// Like [`remove`](Self::remove), with a reason for each of its writes.
     #[doc(hidden)]
     pub async fn remove_with_reason(self, reason: Option<&str>) -> Result<Removed, Error> {
-        let (mut removed, mut search) = (Removed::default(), self.clone().shallow());
-        // Without any record in the result, the sort would not be evaluated.
-        let all = search.clone().counted().limit(1).ask().await?;
-        // With a misspelt field or a type mismatch, `!=` matches every record.
-        if let (Some(note), Some(1..)) = (all.note_details.first(), all.count) {
-            return Err(Refusal::new(
-                RefusalKind::Invalid,
-                format!("nothing was removed, because {}", note.message),
-            )
-            .into());
-        }
+        let (mut removed, mut search) = (Removed::default(), self.clone().for_removal());
+        // The store checks all matches of a counted search. Without any record in the result, it would skip the sort.
+        search.clone().counted().limit(1).ask().await?;
         let mut left = self.limit.unwrap_or(usize::MAX);
         let mut page = SEARCH_RECORDS_MAX;
         while left > 0 {

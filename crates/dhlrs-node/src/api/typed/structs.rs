@@ -57,7 +57,7 @@ impl StoreHandle {
     }
 
     /// Reads a bag node and everything below it as a value of a serde type. With `path?a`, reads an attribute. Returns
-    /// `None` if the target is missing or Null. The bag node is resolved, as by [`get`](Self::get).
+    /// `None` if the target is missing or Null. The resolvers at and below the path run first.
     ///
     /// The read fails with [`WrongType`](ErrorKind::WrongType) if the content is not a `T`. The message names the field.
     ///
@@ -142,7 +142,6 @@ impl<T: DeserializeOwned> IntoFuture for GetIntoBuilder<T> {
         Box::pin(async move {
             let path = path?;
             let rows = handle.read_whole(&path, timeout).await?;
-            handle.shared.notes.log(rows.notes());
             Found::from_rows(rows, &path).await?.to_type()
         })
     }

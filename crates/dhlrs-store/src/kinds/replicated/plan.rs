@@ -7,7 +7,7 @@ use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, Note, OtherEvent, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
 
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
@@ -177,11 +177,11 @@ impl Ground for Trial<'_> {
         self.attempt.bag()
     }
 
-    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<Option<Note>, Refusal> {
+    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
         if self.confirms {
             self.attempt.confirm(edit, ops).map_err(not_events)?;
         }
-        Ok(None)
+        Ok(())
     }
 
     fn take(

@@ -9,7 +9,7 @@ use dhlrs_wire::{Refusal, RefusalKind};
 use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::serving::derived_values::Deriving;
-use crate::serving::resolve::{Resolving, WaitingRead};
+use crate::serving::resolve::{Progress, Resolving, WaitingRead};
 
 impl Resolving<'_> {
     pub(crate) fn resolver_outputs(&mut self, outputs: Vec<ResolverOutput>, out: &mut Outputs) {
@@ -20,7 +20,7 @@ impl Resolving<'_> {
                 }
                 ResolverOutput::Cancel { flight } => out.push(Output::CancelResolve(flight)),
                 ResolverOutput::Answer { reader, result } => {
-                    self.waiting.answers.push_back((RequestId(reader), result));
+                    self.waiting.answers.push_back((reader, result));
                 }
                 ResolverOutput::Store { slot, content } => {
                     self.show(&slot, Some(content.as_ref().clone()), out);
@@ -144,7 +144,7 @@ impl Resolving<'_> {
     }
 
     pub(crate) fn waiting_tick(&mut self, now: Time, out: &mut Outputs) {
-        let late = |read: &WaitingRead| read.deadline_ms <= now.monotonic_ms;
+        let late = |read: &WaitingRead| read.progress.deadline_ms <= now.monotonic_ms;
         let reads = self.waiting.reads.iter();
         let ids: Vec<RequestId> = reads
             .filter(|(_, read)| late(read))
@@ -161,16 +161,19 @@ impl Resolving<'_> {
     }
 
     pub(crate) fn stop_waiting(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
-        if self.waiting.reads.remove(&id).is_some() {
-            self.leave_resolvers(now, id, out);
+        if let Some(waiting) = self.waiting.reads.remove(&id) {
+            self.leave_resolvers(&waiting.progress, out);
+            self.answer_readers(now, out);
         }
     }
 
-    pub(crate) fn leave_resolvers(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
+    pub(super) fn leave_resolvers(&mut self, progress: &Progress, out: &mut Outputs) {
         let mut outputs = Vec::new();
-        self.resolvers.reader_gone(id.0, &mut outputs);
+        for reader in &progress.readers {
+            self.waiting.readers.remove(reader);
+            self.resolvers.reader_gone(*reader, &mut outputs);
+        }
         self.resolver_outputs(outputs, out);
-        self.answer_readers(now, out);
     }
 
     /// Forgets all cached values after the store was fenced, because the new head has no overlays.

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Attributes, Content, marks};
 use dhlrs_path::{Path, Pattern};
-use dhlrs_resolver::{LazyNode, Slot, Trail, TrailError};
+use dhlrs_resolver::{LazyNode, Trail, TrailError};
 use dhlrs_wire::{ReadRow, Refusal, RefusalKind, View};
 
 use crate::serving::reads::{Source, row, scalar_row, seen};
@@ -12,7 +12,7 @@ use crate::serving::resolve::Resolving;
 pub(crate) enum Located {
     Here(Box<Source>),
     Missing,
-    Waits(Slot),
+    Waits,
 }
 
 impl Resolving<'_> {
@@ -21,7 +21,7 @@ impl Resolving<'_> {
         let tree = &self.state.published.tree;
         let expanded = match view {
             View::Stored => None,
-            View::Resolve | View::Cached => marks::expanded(tree, pattern)
+            View::Resolve | View::Listing | View::Cached => marks::expanded(tree, pattern)
                 .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?,
         };
         Ok(Located::Here(Box::new(Source {
@@ -114,9 +114,10 @@ impl Resolving<'_> {
     }
 }
 
-fn trail_refusal(error: TrailError) -> Refusal {
+pub(super) fn trail_refusal(error: TrailError) -> Refusal {
     let kind = match error {
         TrailError::Path(_) => RefusalKind::Invalid,
+        TrailError::TooLarge(_) => RefusalKind::TooLarge,
         TrailError::Content(_) | TrailError::Nested(_) => RefusalKind::Resolver,
     };
     Refusal::new(kind, error)

@@ -2,8 +2,9 @@
 
 use dhlrs_bag::{BagNode, Timestamp, Tree, Value};
 use dhlrs_rules::{FieldTest, Formula};
-use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search};
+use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};
 
+use super::lazy_fields::LazyFields;
 use super::order::cut_text;
 
 /// The work limit of one formula: the number of records times the number of the formula's parts, plus extra for long
@@ -21,6 +22,11 @@ pub(super) struct Criteria {
     pub(super) visits: u64,
     /// The limit on the steps of each formula, and on the number of visited records.
     pub(super) steps_max: u64,
+    /// `None`: values that are not resolved count as null.
+    pub(super) lazy: Option<LazyFields>,
+    pub(super) is_removal: bool,
+    /// For a removal: a description of the first match that a missing field decides.
+    pub(super) doubt: Option<String>,
 }
 
 /// Returns an upper bound on the number of regular expressions in a search. Each can take milliseconds to compile.
@@ -30,7 +36,12 @@ pub(super) fn regexes_in(search: &Search) -> usize {
 }
 
 impl Criteria {
-    pub(super) fn new(search: &Search, now: Timestamp) -> Result<Self, Refusal> {
+    /// The store's own thread does not allow large regular expressions.
+    pub(super) fn new(
+        search: &Search,
+        now: Timestamp,
+        allows_large_regexes: bool,
+    ) -> Result<Self, Refusal> {
         let invalid = |message: String| Refusal::new(RefusalKind::Invalid, message);
         if search.limit as usize > SEARCH_RECORDS_MAX {
             return Err(invalid(format!(
@@ -52,9 +63,15 @@ impl Criteria {
             ));
         }
         let parse = |name: &str, text: &Option<String>, are_tests| {
-            let parsed = text
-                .as_deref()
-                .map(|text| Formula::parse(text, &search.arguments, now, are_tests));
+            let parsed = text.as_deref().map(|text| {
+                Formula::parse(
+                    text,
+                    &search.arguments,
+                    now,
+                    are_tests,
+                    allows_large_regexes,
+                )
+            });
             parsed
                 .transpose()
                 .map_err(|mistake| invalid(format!("{name}:{mistake}")))
@@ -64,6 +81,9 @@ impl Criteria {
             sort: parse("sort", &search.sort, false)?,
             visits: 0,
             steps_max: FORMULA_STEPS_MAX,
+            lazy: None,
+            is_removal: search.purpose == SearchPurpose::Removal,
+            doubt: None,
         })
     }
 
@@ -89,10 +109,22 @@ impl Criteria {
         if self.steps() > self.steps_max {
             return Err(self.too_long());
         }
-        Ok(self
-            .filter
-            .as_mut()
-            .is_none_or(|filter| filter.holds(record)))
+        let Some(filter) = &mut self.filter else {
+            return Ok(true);
+        };
+        let holds = filter.holds(record);
+        if let Some(lazy) = &self.lazy {
+            lazy.check(filter, record)?;
+        }
+        if holds && self.is_removal && self.doubt.is_none() {
+            self.doubt = filter.deciding_null(record).map(|field| {
+                format!(
+                    "`{}` matches only because it has no `{field}`: compare `{field}` with null, to keep or to remove such records",
+                    record.path()
+                )
+            });
+        }
+        Ok(holds)
     }
 
     pub(super) fn too_long(&self) -> Refusal {
@@ -111,6 +143,17 @@ impl Criteria {
     ) -> Result<(), Refusal> {
         if let Some(sort) = &mut self.sort {
             sort.evaluate(record, values);
+            if let Some(lazy) = &self.lazy {
+                lazy.check(sort, record)?;
+            }
+            if self.is_removal && self.doubt.is_none() {
+                self.doubt = sort.deciding_null(record).map(|field| {
+                    format!(
+                        "`{}` has no `{field}` to sort by: add `{field} != null` to the filter",
+                        record.path()
+                    )
+                });
+            }
         }
         values.iter_mut().for_each(cut_text);
         if values.iter().map(Value::encoded_bytes).sum::<usize>() > SORT_BYTES_MAX {

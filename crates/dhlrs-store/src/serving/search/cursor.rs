@@ -146,7 +146,12 @@ fn hash(search: &Search) -> [u8; 4] {
         "{} {} {}",
         search.is_descending,
         search.pattern,
-        search.sort.as_deref().unwrap_or_default()
+        // Cursors of version 0.1 have negated numbers for a key with `-`, and must not match.
+        search
+            .sort
+            .as_deref()
+            .unwrap_or_default()
+            .replace('-', "--")
     );
     let [a, b, c, d, ..] = *blake3::hash(text.as_bytes()).as_bytes();
     [a, b, c, d]

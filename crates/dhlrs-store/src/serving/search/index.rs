@@ -46,7 +46,14 @@ impl IndexedField {
                     "an index must cover the records of one bag, such as `orders.*`, not `{pattern}`"
                 ))
             })?;
-        let sort = Formula::parse(field, &Attributes::new(), Timestamp::from_ns(0), false).ok();
+        let sort = Formula::parse(
+            field,
+            &Attributes::new(),
+            Timestamp::from_ns(0),
+            false,
+            false,
+        )
+        .ok();
         let sort =
             sort.filter(|sort| sort.order().has_one_key() && !sort.order().begins_downwards());
         let name = sort.as_ref().and_then(Formula::first_field).ok_or_else(|| {

@@ -1,11 +1,10 @@
 //! The notes of a search.
 
 use dhlrs_bag::Value;
-use dhlrs_rules::{FormulaNote, RecordField};
+use dhlrs_rules::FormulaNote;
 use dhlrs_wire::{Note, NoteKind, SEARCH_FIELDS_MAX, Search};
 
 use super::criteria::Criteria;
-use super::order::Ranked;
 use super::rows::Rows;
 
 /// Without `has_seen_all`, a field that the visited records lack may exist in the other records.
@@ -39,32 +38,6 @@ pub(super) fn of(
         .chain(of_rows)
         .take(SEARCH_FIELDS_MAX)
         .collect()
-}
-
-/// The note on a search for the largest values whose first result has no value.
-pub(super) fn unsorted_first(
-    search: &Search,
-    criteria: &Criteria,
-    (_, values): &Ranked<'_>,
-) -> Option<Note> {
-    // Any note would stop a removal, which is a shallow search.
-    if !values.first()?.is_null() || search.is_descending || search.is_shallow {
-        return None;
-    }
-    let sort = criteria.sort.as_ref()?;
-    let field = sort
-        .first_field()
-        .filter(|_| sort.order().begins_downwards())?;
-    let field = RecordField::new(field);
-    let field = field.path();
-    let message = format!(
-        "records without `{field}` come first in a descending sort, before the largest values"
-    );
-    Some(Note::new(
-        NoteKind::UnsortedFirst,
-        &search.pattern.literal_prefix(),
-        message,
-    ))
 }
 
 fn has_nan(value: &Value) -> bool {

@@ -10,7 +10,7 @@ use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 use crate::serving::reads::row;
 
 /// The maximum number of bytes of rows in one result. A larger result is truncated, and ends with a cursor.
-const RESULT_BYTES_MAX: usize = 16 << 20;
+pub(super) const RESULT_BYTES_MAX: usize = 16 << 20;
 /// The maximum size in bytes of a result in JSON. A larger result consists of rows.
 const JSON_BYTES_MAX: usize = 8 << 20;
 

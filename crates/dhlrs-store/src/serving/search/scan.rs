@@ -2,15 +2,17 @@
 
 use dhlrs_bag::{Timestamp, Tree, marks};
 use dhlrs_rules::{FieldTest, Formula};
-use dhlrs_wire::{Refusal, RefusalKind, Search};
+use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};
 
 use super::criteria::{Criteria, regexes_in};
 use super::cursor::Cursor;
+use super::lazy_fields::LazyFields;
 use super::notes;
 use super::plan::{Plan, Shortcuts};
 use super::records::{Records, bag_of};
-use super::rows::{Rows, json_rows};
+use super::rows::{RESULT_BYTES_MAX, Rows, json_rows};
 use crate::port::work::{Extent, Outcome};
+use crate::state::State;
 
 /// The limit on the steps, and on the returned bag nodes, of a search that the store runs inline: about 0.5 ms.
 const QUICK_STEPS_MAX: u64 = 1_024;
@@ -20,18 +22,25 @@ const SLOW_VISITS_MIN: u64 = 10_000;
 pub(super) fn run(
     tree: &Tree,
     shortcuts: &Shortcuts,
+    lazy: LazyFields,
     search: &Search,
     now: Timestamp,
 ) -> Result<Outcome, Refusal> {
     let expanded = marks::expanded(tree, &search.pattern)
         .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
     let tree = expanded.as_deref().unwrap_or(tree);
-    find(tree, shortcuts, search, Criteria::new(search, now)?)
+    find(
+        tree,
+        shortcuts,
+        lazy,
+        search,
+        Criteria::new(search, now, true)?,
+    )
 }
 
 /// Runs a search inline if that is cheaper than handing it to another thread. `None`: the search needs [`run`].
 pub(super) fn run_quickly(
-    tree: &Tree,
+    state: &State,
     shortcuts: &Shortcuts,
     search: &Search,
     now: Timestamp,
@@ -41,17 +50,25 @@ pub(super) fn run_quickly(
     if !has_shortcuts || regexes_in(search) > 0 || search.sort.is_none() && search.after.is_some() {
         return None;
     }
-    let mut criteria = Criteria::new(search, now).ok()?;
+    let mut criteria = Criteria::new(search, now, false).ok()?;
     criteria.steps_max = QUICK_STEPS_MAX;
-    find(tree, shortcuts, search, criteria).ok()
+    let lazy = LazyFields::of(state, &search.pattern);
+    find(&state.published.tree, shortcuts, lazy, search, criteria).ok()
 }
 
 fn find(
     tree: &Tree,
     shortcuts: &Shortcuts,
+    lazy: LazyFields,
     search: &Search,
     mut criteria: Criteria,
 ) -> Result<Outcome, Refusal> {
+    let none = Shortcuts::default();
+    let reads_bindings = criteria
+        .formulas()
+        .any(|formula| lazy.may_provide(&search.pattern, formula));
+    let shortcuts = if reads_bindings { &none } else { shortcuts };
+    criteria.lazy = Some(lazy);
     let is_quick = criteria.steps_max == QUICK_STEPS_MAX;
     let mut rows = Rows::new(search)?;
     let limit = search.limit as usize;
@@ -101,14 +118,18 @@ fn find(
     {
         return Err(criteria.too_long());
     }
-    let unsorted = found
-        .first()
-        .and_then(|first| notes::unsorted_first(search, &criteria, first));
     let wanted = limit.min(found.len());
     let json_rows = json_rows(search, found[..wanted].iter().map(|(record, _)| *record));
     let mut taken = if json_rows.is_some() { wanted } else { 0 };
     while taken < wanted && rows.push(found[taken].0)? {
         taken += 1;
+    }
+    if search.purpose == SearchPurpose::Whole && taken < found.len() {
+        let message = format!(
+            "the result exceeds {SEARCH_RECORDS_MAX} records or {} MiB: give a limit, or read all matches page by page",
+            RESULT_BYTES_MAX >> 20
+        );
+        return Err(Refusal::new(RefusalKind::TooLarge, message));
     }
     let extent = match found.get(taken) {
         Some((record, values)) => Extent::Before(record.path(), values.clone()),
@@ -125,15 +146,29 @@ fn find(
         .transpose()?;
     let has_seen_all = plan.is_scan()
         && (search.counts || search.sort.is_some() || search.after.is_none() && after.is_none());
-    let mut notes = notes::of(search, &criteria, &rows, has_seen_all);
+    let notes = notes::of(search, &criteria, &rows, has_seen_all);
+    if search.purpose == SearchPurpose::Removal {
+        // With a misspelt field or a type mismatch, `!=` matches every record. Only the first search of a removal counts.
+        // Later ones lack the removed records, so their notes mean nothing.
+        let note = notes.first().filter(|_| count > Some(0));
+        if let Some(why) = note.map(|note| &note.message).or(criteria.doubt.as_ref()) {
+            let outcome = if search.after.is_none() {
+                "nothing was removed"
+            } else {
+                "the removal has stopped"
+            };
+            return Err(Refusal::new(
+                RefusalKind::Invalid,
+                format!("{outcome}, because {why}"),
+            ));
+        }
+    }
     // If the search produced a note, the field may be misspelt.
     let wants_index = criteria.visits >= SLOW_VISITS_MIN + taken as u64
         && notes.is_empty()
-        && !always_scans(search)
+        && search.purpose != SearchPurpose::Removal
+        && !reads_bindings
         && bag_of(&search.pattern).is_some();
-    if notes.is_empty() {
-        notes.extend(unsorted);
-    }
     Ok(Outcome {
         pages: rows.pages,
         json_rows: json_rows.unwrap_or_default(),
@@ -145,12 +180,6 @@ fn find(
             .then(|| unindexed_field(&criteria, &tests, shortcuts))
             .flatten(),
     })
-}
-
-/// Whether the search prepares a removal, and so must scan all records to produce complete notes. Only a
-/// removal sends a filter without reading the records' content.
-pub(super) const fn always_scans(search: &Search) -> bool {
-    search.is_shallow && search.filter.is_some()
 }
 
 /// Returns the field whose index would probably help most.

@@ -6,7 +6,7 @@ use dhlrs_bag::Attributes;
 use dhlrs_clock::Time;
 use dhlrs_store::{IndexedField, RequestId, Store, StrongInput, StrongOutput, Work};
 use dhlrs_store::{Input, Output, Turn};
-use dhlrs_wire::{Answer, LiveSearch, Reply, Request, Search, Searched};
+use dhlrs_wire::{Answer, LiveSearch, Reply, Request, Search, SearchPurpose, Searched};
 
 use crate::bench::{Bench, remote};
 
@@ -22,6 +22,7 @@ pub(super) fn search(pattern: &str, filter: &str, sort: Option<&str>) -> Search 
         prefers_json: false,
         counts: false,
         limit: 5,
+        purpose: SearchPurpose::Page,
         after: None,
     }
 }
@@ -115,12 +116,16 @@ impl Asker {
     }
 
     /// Runs the work up to this answer.
-    pub(super) fn result(&mut self, store: &mut Store, id: RequestId) -> Searched {
+    pub(super) fn answer(&mut self, store: &mut Store, id: RequestId) -> Answer {
         while !self.answers.contains_key(&id) {
             let worked = self.work.pop_front().unwrap().run().unwrap();
             self.step(store, Input::Worked(worked));
         }
-        let Reply::Searched(mut searched) = self.answers.remove(&id).unwrap().unwrap() else {
+        self.answers.remove(&id).unwrap()
+    }
+
+    pub(super) fn result(&mut self, store: &mut Store, id: RequestId) -> Searched {
+        let Reply::Searched(mut searched) = self.answer(store, id).unwrap() else {
             panic!("no result")
         };
         while let Some(cursor) = searched.page.next {

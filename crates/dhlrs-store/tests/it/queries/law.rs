@@ -6,7 +6,7 @@ use dhlrs_bag::{
 use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_store::Input;
 use dhlrs_store::{Derived, RequestId, Store, StrongInput, StrongOutput};
-use dhlrs_wire::{LiveSearch, Reply, Request, Search, Searched};
+use dhlrs_wire::{LiveSearch, Reply, Request, Searched};
 
 use super::asker::{Asker, index};
 use super::oracle::{FIELDS, Query, any_value, lines};
@@ -302,16 +302,11 @@ impl Law {
     }
 }
 
-/// Checks the first pages of a query. Their cursors are those of the scan that a removal makes.
+/// Checks the first pages of a query.
 fn assert_pages(seed: u64, asker: &mut Asker, store: &mut Store, mut query: Query) {
     for page in 0..4 {
         let found = asker.find(store, &query.search);
         assert_page(seed, store.published(), &query, page, &found);
-        let scan = Search {
-            is_shallow: true,
-            ..query.search.clone()
-        };
-        assert_eq!(found.after, asker.find(store, &scan).after);
         query.search.after = found.after;
         if query.search.after.is_none() {
             break;

@@ -209,13 +209,6 @@ fn holds((value, kind, rank, _): &Ranked, sign: &str, constant: &Value) -> bool 
     }
 }
 
-/// Null comes first in both directions, and so does NaN among the numbers.
-fn sort_key(&(_, kind, compared, rank): &Ranked, is_down: bool) -> impl Ord + use<> {
-    let downwards = (
-        kind != Kind::Null,
-        Reverse(kind),
-        compared.is_some(),
-        Reverse(rank),
-    );
-    (is_down.then_some(downwards), kind, rank)
+fn sort_key(&(_, kind, _, rank): &Ranked, is_down: bool) -> impl Ord + use<> {
+    (is_down.then_some(Reverse((kind, rank))), kind, rank)
 }

@@ -1,6 +1,5 @@
 //! Walks an index in sort order, for a sort whose first key is the indexed field.
 
-use dhlrs_bag::Value;
 use dhlrs_bag::marks::label_order;
 use dhlrs_rules::{SortOrder, value_order};
 
@@ -10,9 +9,9 @@ use crate::serving::search::cursor::Cursor;
 /// Yields groups of entries with equal values, from the cursor on. Within a group, entries are ordered by label.
 pub(crate) struct SortedWalk<'a> {
     entries: &'a Entries,
-    /// The remaining spans, as a stack. Each span is traversed from one end to the other.
-    spans: Vec<Span>,
-    /// Whether each span is traversed from its greatest value down.
+    /// The remaining entries.
+    span: Span,
+    /// Whether the span is traversed from its greatest value down.
     is_falling: bool,
     is_descending: bool,
     /// The label of the cursor, and the range of entries with the cursor's value. `None`: no label decides where the
@@ -28,16 +27,9 @@ impl<'a> SortedWalk<'a> {
         is_descending: bool,
         cursor: Option<&Cursor>,
     ) -> Self {
-        let mut spans = match order.begins_downwards() {
-            true => downward_spans(entries, &span),
-            false => vec![span],
-        };
-        if !is_descending {
-            spans.reverse();
-        }
         let mut walk = Self {
             entries,
-            spans,
+            span,
             is_falling: order.begins_downwards() != is_descending,
             is_descending,
             resumed: None,
@@ -49,23 +41,19 @@ impl<'a> SortedWalk<'a> {
     }
 
     fn skip_to(&mut self, order: &SortOrder, cursor: &Cursor) {
-        let locate = |value: &Value| {
-            let mut values = [value.clone()];
-            order.negate_numbers(&mut values);
-            match order.begins_downwards() {
-                true => order.compare(&cursor.values, &values),
-                false => order.compare(&values, &cursor.values),
-            }
+        let Some(last) = cursor.values.first() else {
+            return;
         };
-        for span in &mut self.spans {
-            let run = self.entries.narrow(span, locate);
-            match self.is_falling {
-                true => span.end = run.end,
-                false => span.start = run.start,
-            }
-            if order.has_one_key() && !run.is_empty() {
-                self.resumed = cursor.label().map(|label| (label, run));
-            }
+        let run = self
+            .entries
+            .narrow(&self.span, |value| value_order(value, last));
+        if self.is_falling {
+            self.span.end = run.end;
+        } else {
+            self.span.start = run.start;
+        }
+        if order.has_one_key() && !run.is_empty() {
+            self.resumed = cursor.label().map(|label| (label, run));
         }
     }
 }
@@ -74,9 +62,8 @@ impl<'a> Iterator for SortedWalk<'a> {
     type Item = Box<dyn Iterator<Item = &'a Entry> + 'a>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.spans.pop_if(|span| Span::is_empty(span)).is_some() {}
         let entries = self.entries;
-        let span = self.spans.last_mut()?;
+        let span = Some(&mut self.span).filter(|span| !Span::is_empty(span))?;
         let mut run = span.clone();
         if self.is_falling {
             let last = &entries.iter(span).next_back()?.value;
@@ -99,15 +86,4 @@ impl<'a> Iterator for SortedWalk<'a> {
             false => Box::new(entries.iter(&run)),
         })
     }
-}
-
-/// Returns the spans for a descending walk. A descending key reverses the order of values, except that null still sorts
-/// first overall, and NaN first among numbers.
-fn downward_spans(entries: &Entries, span: &Span) -> Vec<Span> {
-    let run_of = |wanted: Value| entries.narrow(span, |value| value_order(value, &wanted));
-    let nulls = run_of(Value::Null);
-    let nans = run_of(f64::NAN.into());
-    let booleans = nulls.end..nans.start;
-    let numbers = nans.end..run_of(f64::INFINITY.into()).end;
-    vec![nulls, numbers.end..span.end, nans, numbers, booleans]
 }

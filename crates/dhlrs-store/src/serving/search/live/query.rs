@@ -64,9 +64,12 @@ impl LiveQuery {
         // A cursor in the order of the tree depends on records that do not match.
         let is_predictable =
             regexes_in(&search) <= REGEXES_MAX && (search.sort.is_some() || search.after.is_none());
-        let criteria = is_predictable
-            .then(|| Criteria::new(&search, Timestamp::from_ns(0)))
-            .transpose()?;
+        let criteria =
+            match is_predictable.then(|| Criteria::new(&search, Timestamp::from_ns(0), false)) {
+                // The search itself allows large regular expressions, and reports any other mistake.
+                Some(Err(_)) if regexes_in(&search) > 0 => None,
+                criteria => criteria.transpose()?,
+            };
         let reads_clock = match &criteria {
             Some(criteria) => criteria.formulas().any(Formula::reads_clock),
             None => search.filter.iter().chain(&search.sort).any(|formula| {
