@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use dhlrs_clock::RetryDelay;
+
 use crate::TransportErrorKind;
 
 /// The default initial delay between connection attempts, in milliseconds.
@@ -27,7 +29,7 @@ pub const RETRY_DELAY_MS_MAX: u64 = 30_000;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Backoff {
-    delay_ms_min: u64,
+    delay: RetryDelay,
     delay_ms_max: u64,
     failures: u32,
     random: u64,
@@ -42,9 +44,10 @@ impl Backoff {
     /// Creates a backoff that starts at `delay_ms_min` (at least 1) and never exceeds `delay_ms_max`.
     pub fn between(delay_ms_min: u64, delay_ms_max: u64, seed: u64) -> Self {
         let delay_ms_min = delay_ms_min.max(1);
+        let delay_ms_max = delay_ms_max.max(delay_ms_min);
         Self {
-            delay_ms_min,
-            delay_ms_max: delay_ms_max.max(delay_ms_min),
+            delay: RetryDelay::new(delay_ms_min, delay_ms_max),
+            delay_ms_max,
             failures: 0,
             random: seed,
         }
@@ -54,11 +57,9 @@ impl Backoff {
     /// failure that [is transient](TransportErrorKind::is_transient) doubles the full delay up to the cap. Any other
     /// failure jumps to the cap.
     pub fn after(&mut self, kind: TransportErrorKind) -> Duration {
+        let doubled = self.delay.advance_ms();
         let full = if kind.is_transient() {
-            let doubled = 1_u64.checked_shl(self.failures).unwrap_or(u64::MAX);
-            self.delay_ms_min
-                .saturating_mul(doubled)
-                .min(self.delay_ms_max)
+            doubled
         } else {
             self.delay_ms_max
         };
@@ -70,6 +71,7 @@ impl Backoff {
 
     /// Resets the backoff to its initial delay.
     pub fn reset(&mut self) {
+        self.delay.reset();
         self.failures = 0;
     }
 

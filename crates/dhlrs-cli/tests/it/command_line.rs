@@ -310,12 +310,14 @@ fn durations_have_units() {
         parse_duration("36525d").unwrap()
     );
     assert_eq!(parse_duration("1h").unwrap(), Duration::from_secs(3600));
+    assert_eq!(parse_duration("1h30m").unwrap(), Duration::from_secs(5400));
+    assert_eq!(parse_duration("1.5s").unwrap(), Duration::from_millis(1500));
     for text in [
         "",
         "0",
         "-1s",
-        "1.5s",
-        "5 s",
+        "5 x",
+        "2mo",
         "s",
         "99999999999999999999s",
         "101y",

@@ -57,7 +57,7 @@ fn words_that_cannot_be_understood() {
             "16 hex digits",
         ),
         (&["watch", "//main", "--for", "soon"], "soon", "500ms"),
-        (&["get", "//main/a", "--timeout", "1.5s"], "1.5s", "500ms"),
+        (&["get", "//main/a", "--timeout", "1.5x"], "1.5x", "500ms"),
         (
             &["set", "//main/a", "1", "--position", "middle"],
             "middle",
