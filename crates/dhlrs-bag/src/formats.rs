@@ -59,7 +59,7 @@ mod xml;
 #[cfg(feature = "csv")]
 pub use csv::{CSV_ROW_BYTES_MAX, CsvReader};
 #[cfg(feature = "encodings")]
-pub use encoding::{BEGINNING_BYTES_MAX, TextEncoding, Utf8Reader};
+pub use encoding::{BEGINNING_BYTES_MAX, TextEncoding, Utf8Reader, read_lines, read_text};
 pub use error::{FormatError, FormatErrorKind, ReadSetting};
 #[cfg(feature = "encodings")]
 pub use form::DocumentForm;
@@ -70,7 +70,7 @@ pub use json::{
     DocumentRules, JSON_DEPTH_MAX, JSON_STRING_BYTES_MAX, JsonDocumentWriter, JsonLines, JsonToken,
     JsonTokens, PlainJsonReader, PlainJsonWriter, TypedJsonReader, TypedJsonWriter,
     append_document, append_text, attributes_to_json, content_from_json, file_to_json,
-    number_from_json, text_to_json, typed_value, value_to_json,
+    is_escaped_tag, number_from_json, text_to_json, typed_value, value_to_json,
 };
 pub use limits::ReadLimits;
 #[cfg(feature = "json")]

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use dhlrs_bag::formats::read_lines;
 use dhlrs_node::{NodeBuilder, StoreOptions};
 use dhlrs_raft::{CHECKPOINT_BYTES_MIN, ELECTION_TIMEOUT, VOTERS_MAX};
 use dhlrs_storage::MemoryVfs;
@@ -20,6 +21,8 @@ use crate::error::ClusterError;
 
 /// The maximum number of shards in a cluster.
 pub const SHARDS_MAX: usize = 16;
+/// The maximum size of a configuration file.
+const CONFIG_BYTES_MAX: usize = 1 << 20;
 const DEFAULT_SIZE: usize = 3;
 /// The session timeout at the default election timeout.
 const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -146,7 +149,8 @@ impl ClusterConfig {
         let path = path.as_ref();
         let wrong =
             |why: &dyn fmt::Display| ClusterError::config(format!("{}: {why}", path.display()));
-        let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
+        let input = std::fs::File::open(path).map_err(|error| wrong(&error))?;
+        let text = read_lines(input, None, CONFIG_BYTES_MAX).map_err(|error| wrong(&error))?;
         let file: File = toml::from_str(&text).map_err(|error| wrong(&error))?;
         let peers: Vec<String> = file.nodes.into_iter().map(|node| node.addr).collect();
         if let Some((_, twice)) =

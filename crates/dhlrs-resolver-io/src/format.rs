@@ -1,10 +1,10 @@
 //! Converts external bytes into values and branches.
 
-use std::{fmt, io::Read};
+use std::fmt;
 
 use dhlrs_bag::formats::{
     CsvReader, DocumentForm, FormatError, FormatErrorKind, Item, JsonLines, PlainJsonReader,
-    ReadLimits, TextEncoding, Utf8Reader, XmlReader, XmlRoot,
+    ReadLimits, TextEncoding, Utf8Reader, XmlReader, XmlRoot, read_text,
 };
 use dhlrs_bag::{BRANCH_NODES_MAX, BranchBuilder, Content, NODE_BYTES_MAX, Row, Value};
 use tracing::warn;
@@ -111,7 +111,7 @@ impl Format {
             encoding,
             separator,
         } = settings;
-        let is_utf8 = std::str::from_utf8(bytes).is_ok();
+        let whole = || read_text(bytes, encoding, usize::MAX);
         let text = || Utf8Reader::new(bytes, encoding);
         match self {
             Self::ByContent => {
@@ -124,12 +124,8 @@ impl Format {
                 (found.map_or(Self::Text, Self::from)).read(bytes, from, settings)
             }
             Self::Bytes => Ok(Content::from(Value::Bytes(dhlrs_bag::Bytes::new(bytes)))),
-            Self::ByName | Self::Text if is_utf8 && encoding.is_none() => {
-                let text = std::str::from_utf8(bytes).unwrap_or_default();
-                Ok(Content::from(text.strip_prefix('\u{feff}').unwrap_or(text)))
-            }
             Self::ByName | Self::Text => {
-                let text = whole(text()).map_err(|error| unreadable("not text", error))?;
+                let text = whole().map_err(|error| unreadable("not text", error))?;
                 Ok(Content::from(text.as_str()))
             }
             Self::Csv | Self::Tsv => {
@@ -149,7 +145,7 @@ impl Format {
                 content(cells, "not CSV", from)
             }
             Self::Json | Self::JsonLines => {
-                let text = whole(text()).map_err(|error| unreadable("not JSON", error))?;
+                let text = whole().map_err(|error| unreadable("not JSON", error))?;
                 let form = DocumentForm::Json.or_lines(text.as_bytes());
                 if self == Self::Json && form == DocumentForm::Json {
                     let reader = PlainJsonReader::with_limits(text.as_bytes(), None, LIMITS);
@@ -178,27 +174,6 @@ impl From<DocumentForm> for Format {
             _ => Self::Text,
         }
     }
-}
-
-/// Returns the encoding that a content type specifies, if it is supported.
-///
-/// Servers add a default charset to files whose encoding they do not know. Valid UTF-8 is hardly ever another encoding,
-/// unless that encoding is not ASCII-compatible.
-pub(crate) fn charset(content_type: &str, bytes: &[u8]) -> Option<TextEncoding> {
-    let mut parameters = content_type.split(';').skip(1);
-    let named = parameters.find_map(|parameter| {
-        let (name, value) = parameter.split_once('=')?;
-        name.trim().eq_ignore_ascii_case("charset").then_some(value)
-    });
-    let charset = TextEncoding::named(named?.trim().trim_matches('"'))?;
-    let counts = !charset.is_ascii_compatible() || std::str::from_utf8(bytes).is_err();
-    counts.then_some(charset)
-}
-
-fn whole(mut text: impl Read) -> Result<String, FormatError> {
-    let mut whole = String::new();
-    text.read_to_string(&mut whole).map_err(FormatError::io)?;
-    Ok(whole)
 }
 
 fn bad(message: &str) -> IoError {
@@ -272,28 +247,4 @@ fn content(
         Some(value) => Content::Value(value),
         None => Content::Branch(builder.finish()),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_charset_counts_for_bytes_that_are_not_utf_8() {
-        let read = |content_type: &str, bytes: &[u8]| {
-            let settings = ReadSettings {
-                encoding: charset(content_type, bytes),
-                separator: None,
-            };
-            let read = Format::Text.read(bytes, "a test", settings);
-            read.map_err(|error| error.to_string())
-        };
-        let latin = "text/plain; x=1; Charset=\"ISO-8859-1\"";
-        assert_eq!(read(latin, b"S\xe3o"), Ok(Content::from("São")));
-        assert_eq!(read(latin, "São".as_bytes()), Ok(Content::from("São")));
-        let japanese = "text/plain;charset=iso-2022-jp";
-        assert_eq!(read(japanese, b"\x1b$B$\"\x1b(B"), Ok(Content::from("あ")));
-        let error = read("text/plain; charset=x-none", b"S\xe3o").unwrap_err();
-        assert!(error.contains("as windows-1252"), "{error}");
-    }
 }

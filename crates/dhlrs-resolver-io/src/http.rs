@@ -24,7 +24,7 @@ use url::{Origin, Url};
 
 use crate::code::code;
 use crate::error::{IoError, IoErrorKind};
-use crate::format::{Format, ReadSettings, charset};
+use crate::format::{Format, ReadSettings};
 
 pub use address::is_public;
 use connect::Connector;
@@ -172,7 +172,7 @@ impl HttpResolver {
             true => self.config.format,
             false => self.config.format.of_content_type(&content_type),
         };
-        let charset = || charset(&content_type, &received.body);
+        let charset = || TextEncoding::of_content_type(&content_type);
         let settings = ReadSettings {
             encoding: self.settings.encoding.or_else(charset),
             ..self.settings

@@ -2,22 +2,35 @@
 
 use std::io::{self, BufRead, Read};
 
-use encoding_rs::{Decoder, DecoderResult, Encoding};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 use super::{FormatError, FormatErrorKind as Kind, ReadSetting};
-
-mod guess;
-mod marks;
 
 /// The maximum length of the text that [`Utf8Reader::beginning`] returns.
 pub const BEGINNING_BYTES_MAX: usize = 16 * 1024;
 
-const RAW_BYTES: usize = 16 * 1024;
-const TEXT_BYTES: usize = 2 * BEGINNING_BYTES_MAX;
-// The DOS end-of-file marker.
-const END_MARK: u8 = 0x1a;
-// The number of bytes examined to detect the encoding. This is enough for an XML declaration.
-const MARK_BYTES_MAX: usize = 1024;
+/// The number of input bytes that are decoded at once.
+const BLOCK_BYTES: usize = 16 * 1024;
+
+/// The first bytes of files that people mistake for text, with the reason for refusing them.
+const NO_TEXT: [(&[u8], &str); 7] = [
+    (
+        b"PK\x03\x04",
+        "a workbook (.xlsx, .ods) or another ZIP archive, not text; save it as CSV",
+    ),
+    (
+        b"\xd0\xcf\x11\xe0",
+        "an Excel workbook (.xls), not text; save it as CSV",
+    ),
+    (
+        b"bplist00",
+        "a binary property list, not text; `plutil -convert xml1` converts it to XML",
+    ),
+    (b"\x1f\x8b", "compressed by gzip, not text; unpack it first"),
+    (b"%PDF-", "a PDF, not text"),
+    (b"\xff\xfe\0\0", "text in UTF-32; save it in UTF-8"),
+    (b"\0\0\xfe\xff", "text in UTF-32; save it in UTF-8"),
+];
 
 /// An encoding of the [Encoding Standard](https://encoding.spec.whatwg.org): UTF-8, UTF-16LE,
 /// windows-1252, Shift_JIS, ….
@@ -25,6 +38,9 @@ const MARK_BYTES_MAX: usize = 1024;
 pub struct TextEncoding(&'static Encoding);
 
 impl TextEncoding {
+    /// UTF-8.
+    pub const UTF_8: Self = Self(&encoding_rs::UTF_8_INIT);
+
     /// Looks up an encoding by name, ignoring case; `latin1` and `iso-8859-1` are windows-1252. Some Windows and Python
     /// aliases are also accepted: `cp932`, `latin-1`, `utf-8-sig`.
     pub fn named(name: &str) -> Option<Self> {
@@ -48,27 +64,58 @@ impl TextEncoding {
         self.0.name()
     }
 
-    /// Returns whether this encoding represents ASCII characters by their ASCII bytes.
-    pub fn is_ascii_compatible(self) -> bool {
-        self.0.is_ascii_compatible()
+    /// Returns the encoding that the `charset` of an HTTP content type names. `None`: it names no supported encoding.
+    pub fn of_content_type(content_type: &str) -> Option<Self> {
+        let mut parameters = content_type
+            .split(';')
+            .filter_map(|part| part.split_once('='));
+        let (_, name) = parameters.find(|(key, _)| key.trim().eq_ignore_ascii_case("charset"))?;
+        Self::named(name.trim().trim_matches('"'))
     }
 }
 
-/// Converts text in any supported encoding to UTF-8, as a stream.
+/// Reads a whole text, as [`Utf8Reader`] decodes it.
+///
+/// # Errors
+/// Fails if the input cannot be read, is invalid in its encoding, or has more than `bytes_max` bytes as UTF-8.
+pub fn read_text(
+    input: impl Read,
+    encoding: Option<TextEncoding>,
+    bytes_max: usize,
+) -> Result<String, FormatError> {
+    let mut reader = Utf8Reader::new(input, encoding);
+    reader
+        .fill(bytes_max.saturating_add(1))
+        .map_err(FormatError::io)?;
+    if reader.text.len() > bytes_max {
+        let detail = format!("too large: it exceeds the limit of {bytes_max} bytes");
+        return Err(FormatError::new(Kind::TooLarge, detail));
+    }
+    Ok(reader.text)
+}
+
+/// Like [`read_text`], for a file that consists of lines. Each line ends with `\n`, whichever system has saved it.
+///
+/// # Errors
+/// Those of [`read_text`].
+#[doc(hidden)]
+pub fn read_lines(
+    input: impl Read,
+    encoding: Option<TextEncoding>,
+    bytes_max: usize,
+) -> Result<String, FormatError> {
+    let text = read_text(input, encoding, bytes_max)?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// Converts text to UTF-8 as a stream, and leaves out its byte order mark.
 ///
 /// The encoding comes from the first of these that applies:
 ///
 /// - the byte order mark
 /// - the encoding that the caller specified
 /// - the XML declaration
-/// - UTF-16 if every other byte at the beginning is zero, and otherwise UTF-8
-///
-/// The output omits the byte order mark. It also omits the `encoding` of an XML declaration, because the output is
-/// always UTF-8. Editors often save a file as UTF-8 without updating the declaration. So a declared single-byte
-/// encoding is ignored if the first non-ASCII characters are valid UTF-8.
-///
-/// The output also omits byte order marks at the start of a line, which occur in concatenated files, and a final 0x1A,
-/// the DOS end-of-file character.
+/// - UTF-8
 ///
 /// If the input is invalid in its encoding, the [`io::Error`] wraps a [`FormatError`] with the line number. Use
 /// [`FormatError::io`] to extract the wrapped error.
@@ -78,39 +125,13 @@ pub struct Utf8Reader<R> {
     given: Option<TextEncoding>,
     // `None` until the first bytes have been read.
     decoder: Option<Decoder>,
-    // Whether the encoding was specified or detected, rather than the default.
-    is_told: bool,
-    // The encoding in the XML declaration, until non-ASCII characters confirm it.
-    unconfirmed: Option<TextEncoding>,
-    overruled: Option<TextEncoding>,
-    raw: Buffer,
-    text: Buffer,
-    has_input_ended: bool,
-    has_ended: bool,
+    text: String,
+    // The number of bytes at the start of `text` that the caller has read.
+    consumed: usize,
     // The line of the next byte to decode, counted from 1.
     line: u64,
-    // The last byte of the text so far.
-    last: u8,
-    // Whether an `END_MARK` is being held back. The mark is emitted only if more text follows.
-    is_at_end_mark: bool,
-    mistake: Option<Mistake>,
-}
-
-// A decoding error that ends the text early.
-#[derive(Debug)]
-struct Mistake {
-    kind: Kind,
-    // Whether another encoding may help.
-    is_encoding: bool,
-    line: u64,
-    detail: String,
-}
-
-#[derive(Debug)]
-struct Buffer {
-    bytes: Box<[u8]>,
-    from: usize,
-    to: usize,
+    has_ended: bool,
+    is_malformed: bool,
 }
 
 impl<R: Read> Utf8Reader<R> {
@@ -120,177 +141,74 @@ impl<R: Read> Utf8Reader<R> {
             input,
             given: encoding,
             decoder: None,
-            is_told: false,
-            unconfirmed: None,
-            overruled: None,
-            raw: Buffer::new(RAW_BYTES),
-            text: Buffer::new(TEXT_BYTES),
-            has_input_ended: false,
-            has_ended: false,
+            text: String::new(),
+            consumed: 0,
             line: 1,
-            last: b'\n',
-            is_at_end_mark: false,
-            mistake: None,
+            has_ended: false,
+            is_malformed: false,
         }
-    }
-
-    /// Returns the encoding in the XML declaration, if the reader overrode that encoding and decoded the text as UTF-8.
-    pub const fn overruled(&self) -> Option<TextEncoding> {
-        self.overruled
     }
 
     /// Peeks at up to [`BEGINNING_BYTES_MAX`] bytes of the text without consuming them.
     ///
     /// # Errors
-    /// Fails if the input cannot be read, or starts in an unsupported encoding.
+    /// Fails if the input cannot be read, or is invalid in its encoding.
     pub fn beginning(&mut self) -> io::Result<&[u8]> {
-        while self.text.rest().len() < BEGINNING_BYTES_MAX && !self.has_ended {
-            self.text.make_room();
-            match self.decode() {
-                // The error is reported when the reader reaches its position.
-                Err(_) if self.mistake.is_some() && !self.text.rest().is_empty() => break,
-                done => done?,
-            }
-        }
-        let rest = self.text.rest();
+        let rest = self.fill(BEGINNING_BYTES_MAX)?;
         Ok(&rest[..rest.len().min(BEGINNING_BYTES_MAX)])
     }
 
-    fn begin(&mut self) -> io::Result<Decoder> {
-        while self.raw.to < MARK_BYTES_MAX && !self.has_input_ended {
-            self.has_input_ended = !self.raw.fill(&mut self.input)?;
+    // Returns the unread text, which has at least `bytes` bytes unless the input ends.
+    fn fill(&mut self, bytes: usize) -> io::Result<&[u8]> {
+        while self.text.len() - self.consumed < bytes && !self.has_ended {
+            let read = self.text.floor_char_boundary(self.consumed);
+            self.text.drain(..read);
+            self.consumed -= read;
+            self.decode()?;
         }
-        let raw = self.raw.rest();
-        let found = match (marks::no_text(raw), Encoding::for_bom(raw), self.given) {
-            (Some(what), ..) => Err((Kind::Syntax, false, what.to_owned())),
-            (None, Some(marked), _) => Ok(marked),
-            (None, None, Some(given)) => Ok((given.0, 0)),
-            (None, None, None) => marks::unmarked(raw)
-                .inspect(|encoding| {
-                    let declared = Some(TextEncoding(encoding));
-                    self.unconfirmed = declared.filter(|_| encoding.is_single_byte());
-                })
-                .map(|encoding| (encoding, 0))
-                .map_err(|detail| (Kind::Refused, true, detail)),
-        };
-        match found {
-            Ok((encoding, mark_bytes)) => {
-                self.is_told =
-                    mark_bytes > 0 || self.given.is_some() || encoding != encoding_rs::UTF_8;
-                self.raw.from = mark_bytes;
-                Ok(encoding.new_decoder_without_bom_handling())
-            }
-            Err((kind, is_encoding, detail)) => {
-                let mistake = Mistake {
-                    kind,
-                    is_encoding,
-                    line: 1,
-                    detail,
-                };
-                Err(self.mistake.insert(mistake).told())
-            }
-        }
+        Ok(&self.text.as_bytes()[self.consumed..])
     }
 
-    // Returns the number of buffered bytes that can be decoded now. Editors often save a document as UTF-8 without
-    // updating its declaration, and text in other encodings is rarely valid UTF-8. So the choice of decoder stays open
-    // until the first non-ASCII character.
-    fn confirm(&mut self) -> io::Result<usize> {
-        while let Some(declared) = self.unconfirmed {
-            let raw = self.raw.rest();
-            let (valid, is_utf8) = match std::str::from_utf8(raw) {
-                Ok(_) => (raw.len(), true),
-                Err(cause) => (cause.valid_up_to(), cause.error_len().is_none()),
-            };
-            let (is_ascii, is_whole) = (raw[..valid].is_ascii(), valid == raw.len());
-            if is_utf8 && is_ascii && (is_whole || !self.has_input_ended) {
-                if is_whole || valid > 0 {
-                    return Ok(valid);
-                }
-                self.raw.make_room();
-                self.has_input_ended = !self.raw.fill(&mut self.input)?;
-                continue;
-            }
-            self.unconfirmed = None;
-            if is_utf8 && !is_ascii {
-                self.overruled = Some(declared);
-                self.is_told = false;
-                self.decoder = Some(encoding_rs::UTF_8.new_decoder_without_bom_handling());
-            }
-        }
-        Ok(self.raw.rest().len())
-    }
-
-    // Decodes more input into the text buffer, unless the input has ended.
     fn decode(&mut self) -> io::Result<()> {
-        if let Some(mistake) = &self.mistake {
-            return Err(mistake.told());
-        }
-        let is_first = self.decoder.is_none();
-        if is_first {
-            self.decoder = Some(self.begin()?);
-        } else if self.raw.rest().is_empty() && !self.has_input_ended {
-            self.raw.clear();
-            self.has_input_ended = !self.raw.fill(&mut self.input)?;
-        }
-        let ready = self.confirm()?;
-        if self.is_at_end_mark && !self.raw.rest().is_empty() {
-            self.is_at_end_mark = false;
-            self.text.push(END_MARK);
-        }
-        let Some(decoder) = &mut self.decoder else {
-            return Ok(());
+        let mut raw = Vec::new();
+        let is_last = (&mut self.input)
+            .take(BLOCK_BYTES as u64)
+            .read_to_end(&mut raw)?
+            < BLOCK_BYTES;
+        let decoder = match &mut self.decoder {
+            Some(decoder) => decoder,
+            none => none.insert(
+                encoding_of(&raw, self.given)
+                    .map_err(invalid)?
+                    .new_decoder(),
+            ),
         };
-        let (result, read, written) = decoder.decode_to_utf8_without_replacement(
-            &self.raw.rest()[..ready],
-            self.text.room(),
-            self.has_input_ended && ready == self.raw.rest().len(),
-        );
-        self.raw.from += read;
-        let added = self.text.grow(written);
-        if is_first {
-            marks::leave_out_encoding(added);
+        if !self.is_malformed {
+            let room = decoder.max_utf8_buffer_length_without_replacement(raw.len());
+            let mut text = String::with_capacity(room.unwrap_or_default());
+            let (result, _) =
+                decoder.decode_to_string_without_replacement(&raw, &mut text, is_last);
+            self.line += text.matches('\n').count() as u64;
+            self.text.push_str(&text);
+            self.is_malformed = result != DecoderResult::InputEmpty;
         }
-        let kept = marks::leave_out_joints(added, matches!(self.last, b'\r' | b'\n'));
-        let added = &added[..kept];
-        self.last = added.last().copied().unwrap_or(self.last);
-        self.line += added.iter().filter(|byte| **byte == b'\n').count() as u64;
-        self.text.to -= written - kept;
-        if self.raw.rest().is_empty() && kept > 0 && self.last == END_MARK {
-            self.text.to -= 1;
-            self.is_at_end_mark = true;
+        if self.is_malformed {
+            let detail = format!("not {}", decoder.encoding().name());
+            let error = FormatError::new(Kind::Syntax, detail).on_line(self.line);
+            return Err(invalid(error.settled_by(ReadSetting::Encoding)));
         }
-        match result {
-            DecoderResult::InputEmpty => {
-                self.has_ended = self.has_input_ended && self.raw.rest().is_empty()
-            }
-            DecoderResult::OutputFull => {}
-            DecoderResult::Malformed(bytes, behind) => {
-                let at = self.raw.from.saturating_sub(usize::from(bytes + behind));
-                let told = self.is_told.then(|| decoder.encoding());
-                self.mistake = Some(Mistake {
-                    kind: Kind::Syntax,
-                    is_encoding: true,
-                    line: self.line,
-                    detail: guess::what_it_is(&self.raw.bytes[..self.raw.to], at, told),
-                });
-            }
-        }
+        self.has_ended = is_last;
         Ok(())
     }
 }
 
 impl<R: Read> BufRead for Utf8Reader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.text.rest().is_empty() && !self.has_ended {
-            self.text.clear();
-            self.decode()?;
-        }
-        Ok(self.text.rest())
+        self.fill(1)
     }
 
     fn consume(&mut self, bytes: usize) {
-        self.text.from = self.text.to.min(self.text.from + bytes);
+        self.consumed = self.text.len().min(self.consumed + bytes);
     }
 }
 
@@ -302,68 +220,39 @@ impl<R: Read> Read for Utf8Reader<R> {
     }
 }
 
-impl Mistake {
-    fn told(&self) -> io::Error {
-        let error = FormatError::new(self.kind, self.detail.clone()).on_line(self.line);
-        let error = match self.is_encoding {
-            true => error.settled_by(ReadSetting::Encoding),
-            false => error,
-        };
-        io::Error::new(io::ErrorKind::InvalidData, error)
+fn encoding_of(raw: &[u8], given: Option<TextEncoding>) -> Result<&'static Encoding, FormatError> {
+    if let Some((_, what)) = NO_TEXT.iter().find(|(first, _)| raw.starts_with(first)) {
+        return Err(FormatError::new(Kind::Syntax, *what).on_line(1));
     }
+    let marked = Encoding::for_bom(raw).map(|(encoding, _)| encoding);
+    if let Some(encoding) = marked.or(given.map(|given| given.0)) {
+        return Ok(encoding);
+    }
+    let refused = |detail: String| {
+        let error = FormatError::new(Kind::Refused, detail).on_line(1);
+        error.settled_by(ReadSetting::Encoding)
+    };
+    // Such bytes are valid UTF-8 too, but would give other text.
+    if matches!(raw, [0, ..] | [_, 0, ..]) {
+        let detail = "not UTF-8: it has zero bytes, as UTF-16 without a byte order mark does";
+        return Err(refused(detail.to_owned()));
+    }
+    let Some(name) = declared(raw) else {
+        return Ok(UTF_8);
+    };
+    let encoding = TextEncoding::named(name)
+        .ok_or_else(|| refused(format!("the encoding `{name}` is not supported")))?;
+    // A declaration that is readable as ASCII rules out UTF-16.
+    Ok(encoding.0.output_encoding())
 }
 
-impl Buffer {
-    fn new(bytes: usize) -> Self {
-        Self {
-            bytes: vec![0; bytes].into(),
-            from: 0,
-            to: 0,
-        }
-    }
+// Returns the name of the encoding in an XML declaration.
+fn declared(raw: &[u8]) -> Option<&str> {
+    let text = raw.strip_prefix(b"<?xml")?.utf8_chunks().next()?.valid();
+    let (_, value) = text.split_once("?>")?.0.split_once("encoding")?;
+    value.split(['"', '\'']).nth(1)
+}
 
-    fn rest(&self) -> &[u8] {
-        &self.bytes[self.from..self.to]
-    }
-
-    fn room(&mut self) -> &mut [u8] {
-        &mut self.bytes[self.to..]
-    }
-
-    // Extends the content by the bytes that were written to the spare capacity, and returns them.
-    fn grow(&mut self, bytes: usize) -> &mut [u8] {
-        let begin = self.to;
-        self.to += bytes;
-        &mut self.bytes[begin..self.to]
-    }
-
-    fn push(&mut self, byte: u8) {
-        if let Some(place) = self.room().first_mut() {
-            *place = byte;
-            self.to += 1;
-        }
-    }
-
-    fn clear(&mut self) {
-        (self.from, self.to) = (0, 0);
-    }
-
-    fn make_room(&mut self) {
-        self.bytes.copy_within(self.from..self.to, 0);
-        (self.from, self.to) = (0, self.to - self.from);
-    }
-
-    // Reads more input. Returns `false` at its end.
-    fn fill(&mut self, input: &mut impl Read) -> io::Result<bool> {
-        loop {
-            match input.read(self.room()) {
-                Ok(read) => {
-                    self.grow(read);
-                    return Ok(read > 0);
-                }
-                Err(cause) if cause.kind() == io::ErrorKind::Interrupted => {}
-                Err(cause) => return Err(cause),
-            }
-        }
-    }
+fn invalid(error: FormatError) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
 }

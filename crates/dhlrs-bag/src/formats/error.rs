@@ -87,10 +87,11 @@ impl FormatError {
     pub fn io(source: io::Error) -> Self {
         match source.downcast::<Self>() {
             Ok(own) => own,
-            Err(source) => Self {
-                source: Some(source),
-                ..Self::new(FormatErrorKind::Io, "cannot be read")
-            },
+            Err(source) => {
+                let error = Self::new(FormatErrorKind::Io, format!("cannot be read: {source}"));
+                let source = Some(source);
+                Self { source, ..error }
+            }
         }
     }
 

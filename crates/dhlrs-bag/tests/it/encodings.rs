@@ -57,9 +57,25 @@ fn a_byte_order_mark_says_the_encoding_and_is_left_out() {
 }
 
 #[test]
-fn utf_16_without_a_mark_is_known_by_its_zero_bytes() {
-    reads(&utf16("a,ø\n", u16::to_le_bytes), None, "a,ø\n");
-    reads(&utf16("a,ø\n", u16::to_be_bytes), None, "a,ø\n");
+fn utf_16_without_a_mark_is_refused_unless_it_is_given() {
+    for (to_bytes, name) in [
+        (u16::to_le_bytes as fn(u16) -> [u8; 2], "utf-16le"),
+        (u16::to_be_bytes, "utf-16be"),
+    ] {
+        let error = utf8(&utf16("a,b\n", to_bytes), None).unwrap_err();
+        assert!(error.to_string().contains("UTF-16"), "{error}");
+        reads(&utf16("a,ø\n", to_bytes), Some(name), "a,ø\n");
+    }
+}
+
+#[test]
+fn a_content_type_names_its_charset() {
+    let named = |content_type| TextEncoding::of_content_type(content_type).map(TextEncoding::name);
+    assert_eq!(
+        named("text/plain; x=1; Charset=\"ISO-8859-1\""),
+        Some("windows-1252")
+    );
+    assert_eq!(named("text/plain"), None);
 }
 
 #[test]
@@ -104,61 +120,6 @@ fn an_xml_declaration_says_the_encoding() {
 }
 
 #[test]
-fn a_document_in_utf_8_is_read_so_whatever_one_byte_encoding_it_declares() {
-    let declared = |name: &str| format!("<?xml version=\"1.0\" encoding=\"{name}\"?>");
-    let blank = |name: &str| {
-        declared(name).replace(
-            &format!("encoding=\"{name}\""),
-            &" ".repeat(11 + name.len()),
-        )
-    };
-    // The first character beyond ASCII stands across the end of what is read at once, or near it.
-    for spaces in [0, 16_000, 16_320, 16_321, 16_322, 16_323, 16_324, 40_000] {
-        for name in ["ISO-8859-1", "windows-1252"] {
-            let text = format!("{}<a>José €</a>", " ".repeat(spaces));
-            let wanted = blank(name) + &text;
-            reads((declared(name) + &text).as_bytes(), None, &wanted);
-            let mut latin = (declared(name) + &" ".repeat(spaces)).into_bytes();
-            latin.extend(b"<a>Jos\xe9 \x80</a>");
-            reads(&latin, None, &wanted);
-        }
-    }
-    let document = declared("ISO-8859-1") + "<a>José</a>";
-    let overruled = |encoding| {
-        let mut reader = Utf8Reader::new(document.as_bytes(), encoding);
-        let mut text = String::new();
-        reader.read_to_string(&mut text).unwrap();
-        (
-            reader.overruled().map(TextEncoding::name),
-            text.contains("José"),
-        )
-    };
-    assert_eq!(overruled(None), (Some("windows-1252"), true));
-    // An explicit encoding takes precedence.
-    assert_eq!(overruled(TextEncoding::named("latin1")), (None, false));
-    // Two bytes of another encoding for one character are often UTF-8, too.
-    reads(
-        b"<?xml version='1.0' encoding='gbk'?><a>\xc4\xa3</a>",
-        None,
-        "<?xml version='1.0'               ?><a>模</a>",
-    );
-}
-
-#[test]
-fn marks_of_joined_files_and_the_end_mark_of_dos_are_left_out() {
-    let joined = "\u{feff}\u{feff}a\n\u{feff}b\r\u{feff}ｃ\u{feff}d\u{1a}\n\u{1a}";
-    reads(joined.as_bytes(), None, "a\nb\rｃ\u{feff}d\u{1a}\n");
-    reads(
-        &utf16(joined, u16::to_le_bytes),
-        None,
-        "a\nb\rｃ\u{feff}d\u{1a}\n",
-    );
-    let long = "\n\u{feff}é".repeat(20_000);
-    assert!(utf8(long.as_bytes(), None).unwrap() == "\né".repeat(20_000));
-    reads(b"\x1a", None, "");
-}
-
-#[test]
 fn encodings_have_the_names_that_people_use() {
     for (name, wanted) in [
         ("cp932", "Shift_JIS"),
@@ -194,38 +155,12 @@ fn refuses(bytes: &[u8], encoding: Option<&str>, line: u64, part: &str) {
 }
 
 #[test]
-fn another_encoding_is_named_with_the_line_as_it_reads_then() {
+fn an_invalid_byte_is_refused_with_its_line() {
     let latin = b"name;town\r\nJo\xe3o;S\xe3o Pedro\r\n";
-    refuses(
-        latin,
-        None,
-        2,
-        "not UTF-8; decoded as windows-1252, it reads `João;São Pedro`",
-    );
+    refuses(latin, None, 2, "not UTF-8");
     let far = [b"a,b\n".repeat(50_000).as_slice(), latin].concat();
-    refuses(&far, None, 50_002, "João;São Pedro");
-    let japanese = b"\x96\xbc\x91O,\x8f\x5a\x8f\x8a\n\x93\x8c\x8b\x9e,\x91\xe5\x8d\xe3\n";
-    refuses(
-        japanese,
-        None,
-        1,
-        "decoded as Shift_JIS, it reads `名前,住所`",
-    );
-    refuses(
-        b"item,price\ntea,\xa35\n",
-        None,
-        2,
-        "decoded as windows-1252, it reads `tea,£5`",
-    );
-    let polish = b"Miasto;Ulica\n\xa3\xf3d\x9f;D\xb3uga\nGda\xf1sk;\xa3\xb9kowa\n";
-    refuses(
-        polish,
-        None,
-        2,
-        "decoded as windows-1250, it reads `Łódź;Długa`",
-    );
-    refuses(b"a\n\x81", Some("shift_jis"), 2, "not valid Shift_JIS");
-    refuses(b"a\n\0\xff\0", None, 2, "zero bytes");
+    refuses(&far, None, 50_002, "not UTF-8");
+    refuses(b"a\n\x81", Some("shift_jis"), 2, "not Shift_JIS");
 }
 
 #[test]
@@ -237,12 +172,9 @@ fn other_files_are_refused_with_their_format() {
 }
 
 #[test]
-fn text_before_an_invalid_byte_can_be_read() {
-    let mut reader = Utf8Reader::new(&b"one\ntwo\xff"[..], None);
-    assert_eq!(reader.beginning().unwrap(), b"one\ntwo");
+fn no_text_follows_an_invalid_byte() {
+    let mut reader = Utf8Reader::new(&b"one\ntwo\xffthree"[..], None);
     let mut begin = [0; 7];
-    reader.read_exact(&mut begin).unwrap();
-    assert_eq!(&begin, b"one\ntwo");
     for _ in 0..2 {
         let error = FormatError::io(reader.read(&mut begin).unwrap_err());
         assert_eq!(error.line(), Some(2), "{error}");

@@ -3,9 +3,10 @@
 #[cfg(unix)]
 pub(crate) mod changes;
 
-use std::{ffi::OsString, fs, path::Path};
+use std::{ffi::OsString, fs::File, path::Path};
 
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource};
+use dhlrs_bag::formats::read_lines;
 use toml::Value;
 
 use crate::arguments::mix_ups::{CLUSTER_FILE_HINT, RULES_FILE_HINT};
@@ -70,16 +71,9 @@ fn read(path: &Path) -> Result<toml::Table, Failure> {
             .at(path.display())
             .hint("--config needs a TOML file with the long names of the flags as keys, such as listen = [\"ws://127.0.0.1:7411\"]")
     };
-    let size = fs::metadata(path)
-        .map_err(|cause| cannot(format!("cannot be read: {cause}")))?
-        .len();
-    if size > CONFIG_BYTES_MAX {
-        return Err(cannot(format!(
-            "configuration too large: {size} bytes, limit {CONFIG_BYTES_MAX}"
-        )));
-    }
-    let text =
-        fs::read_to_string(path).map_err(|cause| cannot(format!("cannot be read: {cause}")))?;
+    let file = File::open(path).map_err(|cause| cannot(format!("cannot be read: {cause}")))?;
+    let text = read_lines(file, None, CONFIG_BYTES_MAX as usize)
+        .map_err(|cause| cannot(cause.to_string()))?;
     text.parse().map_err(|cause: toml::de::Error| {
         let before = cause.span().and_then(|span| text.get(..span.start));
         let line = before.unwrap_or_default().matches('\n').count() + 1;

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use dhlrs::NodeBuilder;
 use dhlrs::transport::{Credentials, TransportUrl};
+use dhlrs_bag::formats::read_lines;
 use dhlrs_storage::{OsVfs, Readers, Vfs};
 
 use crate::error::{Failure, FailureKind};
@@ -18,7 +19,7 @@ use crate::error::{Failure, FailureKind};
 use crate::client::tls_failure;
 
 /// The maximum size of a credentials file.
-const CREDENTIALS_BYTES_MAX: u64 = 256 << 10;
+const CREDENTIALS_BYTES_MAX: usize = 256 << 10;
 
 /// Registers the broker transports enabled in this build, with and without TLS.
 #[cfg_attr(
@@ -78,16 +79,16 @@ fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
         failure(FailureKind::File, format!("cannot be read: {cause}"))
             .hint("--credentials needs a TOML file with a table for each server")
     };
-    let size = fs::metadata(file).map_err(unreadable)?.len();
-    if size > CREDENTIALS_BYTES_MAX {
-        let why = format!("credentials too large: {size} bytes, limit {CREDENTIALS_BYTES_MAX}");
-        return Err(failure(FailureKind::BadConfig, why).hint(HINT));
-    }
+    let text = read_lines(
+        fs::File::open(file).map_err(unreadable)?,
+        None,
+        CREDENTIALS_BYTES_MAX,
+    )
+    .map_err(|cause| failure(FailureKind::BadConfig, cause.to_string()).hint(HINT))?;
     if let Readers::Others { mode } = OsVfs::new().readers(file).map_err(unreadable)? {
         let why = format!("other users can read these secrets (mode {mode:o})");
         return Err(failure(FailureKind::File, why).hint(format!("chmod 600 {}", file.display())));
     }
-    let text = fs::read_to_string(file).map_err(unreadable)?;
     // The file contains secrets, so neither the error nor its source may quote the file's content.
     let table: toml::Table = text.parse().map_err(|cause: toml::de::Error| {
         let before = cause.span().and_then(|span| text.get(..span.start));

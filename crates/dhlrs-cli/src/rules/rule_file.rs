@@ -1,8 +1,8 @@
 //! Reads rule files, in any encoding that `import` supports.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{fs::File, path::Path};
 
-use dhlrs_bag::formats::{FormatError, TextEncoding, Utf8Reader};
+use dhlrs_bag::formats::{FormatError, FormatErrorKind, TextEncoding, read_lines};
 use dhlrs_rules::{Rules, RulesError, TEXT_BYTES_MAX};
 
 use crate::error::{Failure, FailureKind};
@@ -20,29 +20,20 @@ pub(crate) fn parsed(file: &Path, encoding: Option<TextEncoding>) -> Result<Rule
 }
 
 pub(crate) fn text(file: &Path, encoding: Option<TextEncoding>) -> Result<String, Failure> {
-    let failure = |kind, why: String| Failure::new(kind, why).at(file.display());
-    let unreadable = |cause: std::io::Error| {
-        let is_encoding = cause.get_ref().is_some_and(|own| own.is::<FormatError>());
-        let hint = match is_encoding {
-            true => "save the file in UTF-8; `dhlrs rules` also accepts --encoding windows-1252",
-            false => {
-                "a rule file must contain plain text, such as: fact Well(level) at \"field/wells.*\""
-            }
+    let input = File::open(file).map_err(FormatError::io);
+    let text = input.and_then(|input| read_lines(input, encoding, TEXT_BYTES_MAX));
+    text.map_err(|cause| {
+        let (kind, hint) = match cause.kind() {
+            FormatErrorKind::TooLarge => (FailureKind::BadInput, "split the rules into two stores"),
+            FormatErrorKind::Io => (
+                FailureKind::File,
+                "a rule file must contain plain text, such as: fact Well(level) at \"field/wells.*\"",
+            ),
+            _ => (
+                FailureKind::File,
+                "save the file in UTF-8; `dhlrs rules` also accepts --encoding windows-1252",
+            ),
         };
-        failure(
-            FailureKind::File,
-            format!("the rules cannot be read: {cause}"),
-        )
-        .hint(hint)
-    };
-    let reader = Utf8Reader::new(File::open(file).map_err(unreadable)?, encoding);
-    let mut bytes = Vec::new();
-    let read = reader
-        .take(TEXT_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut bytes);
-    if read.map_err(unreadable)? > TEXT_BYTES_MAX {
-        let why = format!("rules too large: over the limit of {TEXT_BYTES_MAX} bytes");
-        return Err(failure(FailureKind::BadInput, why).hint("split the rules into two stores"));
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+        Failure::new(kind, cause.to_string()).at(file.display()).hint(hint)
+    })
 }

@@ -1,9 +1,9 @@
 //! `transaction`: applies the steps from standard input atomically.
 
-use std::io::{self, Read};
+use std::io;
 
 use dhlrs::{Error, StoreHandle};
-use dhlrs_bag::formats::Utf8Reader;
+use dhlrs_bag::formats::{FormatErrorKind, read_text};
 use dhlrs_json::Attachment;
 use dhlrs_json::document::Steps;
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
@@ -115,16 +115,13 @@ async fn upload(
 }
 
 fn input() -> Result<String, Failure> {
-    let mut bytes = Vec::new();
-    let mut text = Utf8Reader::new(io::stdin(), None).take(INPUT_BYTES_MAX as u64 + 1);
-    let read = text.read_to_end(&mut bytes).map_err(|cause| {
-        let message = format!("standard input cannot be read: {cause}");
-        Failure::new(FailureKind::BadInput, message).hint("send JSON Lines in UTF-8")
-    })?;
-    match read > INPUT_BYTES_MAX {
-        true => Err(too_large(format!("more than {INPUT_BYTES_MAX} bytes"))),
-        false => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-    }
+    read_text(io::stdin(), None, INPUT_BYTES_MAX).map_err(|cause| {
+        if cause.kind() == FormatErrorKind::TooLarge {
+            return too_large(format!("more than {INPUT_BYTES_MAX} bytes"));
+        }
+        Failure::new(FailureKind::BadInput, format!("standard input: {cause}"))
+            .hint("send JSON Lines in UTF-8")
+    })
 }
 
 fn too_large(what: String) -> Failure {

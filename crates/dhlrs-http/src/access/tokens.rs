@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 use std::error::Error;
-use std::io::Read;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::{fmt, fs};
 
+use dhlrs_bag::formats::read_lines;
 use dhlrs_node::{FileChange, NodeHandle};
 use dhlrs_storage::{OsVfs, Readers, Vfs};
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind, words_of_lines};
@@ -15,7 +15,7 @@ use tokio::sync::watch;
 const TOKEN_BYTES_MIN: usize = 16;
 const NAME_BYTES_MAX: usize = 64;
 const UNNAMED: &str = "unnamed";
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const FILE_BYTES_MAX: usize = 1 << 20;
 
 /// The tokens of a server. Only their hashes are kept.
 #[derive(Clone)]
@@ -146,14 +146,7 @@ pub(super) fn text_of(file: &std::path::Path) -> Result<String, TokensError> {
         return Err(TokensError(why));
     }
     let file = fs::File::open(file).map_err(unreadable)?;
-    let mut text = String::new();
-    let read = file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text);
-    if read.map_err(unreadable)? as u64 > FILE_BYTES_MAX {
-        return Err(TokensError(format!(
-            "it has more than the limit of {FILE_BYTES_MAX} bytes"
-        )));
-    }
-    Ok(text)
+    read_lines(file, None, FILE_BYTES_MAX).map_err(|error| TokensError(error.to_string()))
 }
 
 fn entries_of(text: &str) -> Result<Entries, TokensError> {

@@ -7,8 +7,9 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
-use axum::http::StatusCode;
-use dhlrs_bag::formats::{Item, TypedJsonReader};
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
+use dhlrs_bag::formats::{Item, TextEncoding, TypedJsonReader, read_text};
 use dhlrs_bag::{Attributes, Branch, Content};
 use dhlrs_wire::RefusalKind;
 use futures_util::StreamExt;
@@ -76,8 +77,8 @@ impl HttpBody for Observed {
     }
 }
 
-/// Returns the whole body as text.
-pub(crate) async fn text(body: Body) -> Result<String, Failure> {
+/// Returns the whole body as text, decoded by its byte order mark, its charset, or else as UTF-8.
+pub(crate) async fn text(request: &Parts, body: Body) -> Result<String, Failure> {
     check_size(body.size_hint().lower(), BODY_BYTES_MAX as u64)?;
     let (mut pieces, deadline) = (body.into_data_stream(), deadline());
     let mut bytes = Vec::new();
@@ -85,11 +86,12 @@ pub(crate) async fn text(body: Body) -> Result<String, Failure> {
         check_size((bytes.len() + piece.len()) as u64, BODY_BYTES_MAX as u64)?;
         bytes.extend_from_slice(&piece);
     }
-    let text = String::from_utf8(bytes).map_err(|_| Failure::bad_input("the body is not UTF-8"))?;
-    Ok(text
-        .strip_prefix('\u{feff}')
-        .map(str::to_owned)
-        .unwrap_or(text))
+    let content_type = request.headers.get(header::CONTENT_TYPE);
+    let charset =
+        content_type.and_then(|value| TextEncoding::of_content_type(value.to_str().ok()?));
+    let encoding = charset.unwrap_or(TextEncoding::UTF_8);
+    read_text(bytes.as_slice(), Some(encoding), usize::MAX)
+        .map_err(|error| Failure::bad_input(format!("the body, {error}")))
 }
 
 pub(crate) fn deadline() -> Instant {

@@ -71,7 +71,7 @@ impl AccessFile {
         let text = if is_awaited {
             AccessText::default()
         } else {
-            source.read()?
+            source.read(None)?
         };
         Ok(Self {
             source,
@@ -104,7 +104,10 @@ impl AccessFile {
                 Some(rights) => _ = source.create(&rights)?,
                 None => source.create_first(first_admin)?,
             }
-            Ok::<_, String>((FileWatch::new(vec![source.path.clone()]), source.read()?))
+            Ok::<_, String>((
+                FileWatch::new(vec![source.path.clone()]),
+                source.read(None)?,
+            ))
         });
         let (watch, text) = installing.await.map_err(|error| error.to_string())??;
         (self.watch, self.is_awaited) = (watch, false);
@@ -133,7 +136,7 @@ impl AccessFile {
     /// Reloads the file. Does not increment removal counts or write to the file, because another program may still be
     /// writing it.
     pub(super) async fn reload(&mut self) -> Result<(), String> {
-        let mut text = self.source.read()?;
+        let mut text = self.source.read(Some(&self.text))?;
         text.keep_notes(&self.text);
         self.take(text, BY_HAND).await;
         Ok(())
@@ -199,7 +202,7 @@ impl AccessFile {
         let editing = tokio::task::spawn_blocking(move || {
             // The members of a cluster may share the file.
             let _lock = text_file::lock(&source.path);
-            let mut text = source.read().map_err(invalid)?;
+            let mut text = source.read(Some(&known)).map_err(invalid)?;
             text.keep_notes(&known);
             let found = text.clone();
             text.drop_expired(wall_time());
@@ -309,14 +312,17 @@ impl Source {
         ))
     }
 
-    fn read(&self) -> Result<AccessText, String> {
+    /// `known` is the text in force. A file that differs from it may still be half-written. `None`: the node is starting.
+    fn read(&self, known: Option<&AccessText>) -> Result<AccessText, String> {
         let content = text_file::read(&self.path)
             .map_err(|error| self.at(format_args!("cannot be read: {error}")))?;
         let content = content.ok_or_else(|| self.at("there is no such file"))?;
         let text = self.parse(&content)?;
-        FileChange::Seen
-            .check_complete(&content)
-            .map_err(|why| self.at(why))?;
+        if known.is_some_and(|known| !known.lines().eq(text.lines())) {
+            FileChange::Seen
+                .check_complete(&content)
+                .map_err(|why| self.at(why))?;
+        }
         Ok(text)
     }
 

@@ -1,10 +1,12 @@
 //! Small files that both a node and its operator edit.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-const TEXT_BYTES_MAX: u64 = 16 << 20;
+use dhlrs_bag::formats::read_lines;
+
+const TEXT_BYTES_MAX: usize = 16 << 20;
 
 /// `None`: there is no such file.
 pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
@@ -19,15 +21,8 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
         }
         file => file?,
     };
-    let mut bytes = Vec::new();
-    file.take(TEXT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let line = error.as_bytes()[..error.utf8_error().valid_up_to()]
-            .split(|byte| *byte == b'\n')
-            .count();
-        io::Error::other(format!("line {line} is not UTF-8: save the file in UTF-8"))
-    })?;
-    check_size(&text).map(|()| Some(text))
+    let text = read_lines(file, None, TEXT_BYTES_MAX);
+    text.map(Some).map_err(io::Error::other)
 }
 
 /// Parses each line of the file `name` that is not blank. Logs a warning for each line for which `parse` returns `None`.
@@ -96,7 +91,7 @@ fn directory_of(path: &Path) -> Option<File> {
 }
 
 fn check_size(text: &str) -> io::Result<()> {
-    match text.len() as u64 > TEXT_BYTES_MAX {
+    match text.len() > TEXT_BYTES_MAX {
         true => Err(io::Error::other(format!(
             "it exceeds the limit of {TEXT_BYTES_MAX} bytes"
         ))),

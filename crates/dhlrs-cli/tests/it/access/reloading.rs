@@ -36,12 +36,6 @@ fn a_wrong_or_half_written_access_file_changes_nothing() {
         problems(world, &office.node) == ["file_refused"]
     });
     assert_eq!(listed(), "");
-    assert!(
-        world
-            .dhlrs(&words("serve --access keys --listen ws://127.0.0.1:0"))
-            .fails(2)
-            .contains("line break")
-    );
 }
 
 #[test]
