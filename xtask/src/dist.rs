@@ -2,7 +2,6 @@
 
 pub(crate) mod debian;
 mod licences;
-mod man;
 
 use std::{
     env::consts::{ARCH, EXE_SUFFIX, OS},
@@ -95,7 +94,12 @@ pub(crate) fn pack(
     let stripped = content.join(format!("{PROGRAM}{EXE_SUFFIX}"));
     copy(program, &stripped)?;
     output(Command::new("strip").arg(&stripped))?;
-    man::write(workspace, program, &content.join("man/man1"))?;
+    let pages = content.join("man/man1");
+    output(
+        Command::new(program)
+            .args(["completions", "--man"])
+            .arg(pages),
+    )?;
     for file in shipped(workspace) {
         copy(&workspace.root().join(file), &content.join(file))?;
     }

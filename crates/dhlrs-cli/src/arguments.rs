@@ -4,13 +4,11 @@ pub(crate) mod config;
 pub(crate) mod home;
 pub(crate) mod misplaced;
 pub(crate) mod mix_ups;
-mod suggest;
 
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::{Arg, ArgAction, Args, FromArgMatches, error::ErrorKind};
 
-use crate::arguments::suggest::suggestion;
 use crate::command::{Cli, ClientArgs, Command, SetArgs, grouped};
 use crate::error::{Failure, FailureKind};
 
@@ -37,7 +35,7 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
     let command = grouped();
     let mut words = behind_the_command(words, &command);
     let mut config_file = None;
-    let serves = words.iter().any(|word| word == "serve");
+    let serves = words.iter().any(|word| word == "serve" || word == "start");
     // The first pass ignores errors, because a required option may be in the file.
     let lenient = || command.clone().ignore_errors(true);
     if serves
@@ -63,12 +61,9 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
                 Ok(Parsed::Help(error.render().to_string()))
             }
             ErrorKind::MissingSubcommand => Err(no_command()),
-            _ => Err(
-                match suggestion(&error, serves).map(str::to_owned).or(misplaced) {
-                    Some(hint) => usage(&error, config_file).hint(hint),
-                    None => usage(&error, config_file),
-                },
-            ),
+            _ => Err(misplaced
+                .into_iter()
+                .fold(usage(&error, config_file), Failure::hint)),
         },
     }
 }

@@ -42,9 +42,7 @@ pub use groups::grouped;
 pub use http::HttpArgs;
 pub use meshlog::MeshlogArgs;
 pub use radio::{RadioAction, RadioArgs};
-pub use read::{
-    ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
-};
+pub use read::{ExportArgs, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs};
 pub use replica::{
     DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, MirrorArgs, RecordAction, RecordArgs,
     StoreArgs, SyncArgs,
@@ -55,7 +53,7 @@ pub use serve::ServeArgs;
 pub use setup::{SetupAction, SetupArgs};
 pub use wait::WaitArgs;
 pub use write::{
-    Condition, ConditionArgs, EditArgs, ImportArgs, ImportFormat, MoveArgs, RemoveArgs, RenameArgs,
+    Condition, ConditionArgs, EditArgs, FileFormat, ImportArgs, MoveArgs, RemoveArgs, RenameArgs,
     SetArgs, TransactionArgs, UnchangedArgs,
 };
 
@@ -92,13 +90,13 @@ pub enum Command {
     #[command(after_help = examples::DEMO)]
     Demo(DemoArgs),
     /// Runs a node: a server process that hosts stores
-    #[command(after_help = examples::SERVE)]
+    #[command(after_help = examples::SERVE, alias = "start")]
     Serve(Box<ServeArgs>),
     /// Prints a value, attributes, or a bag as JSON
-    #[command(after_help = examples::GET)]
+    #[command(after_help = examples::GET, aliases = ["read", "cat", "show"])]
     Get(GetArgs),
     /// Lists the stores, or the children of a bag: LABEL, tab, VALUE
-    #[command(after_help = examples::LS)]
+    #[command(after_help = examples::LS, alias = "list")]
     Ls(ListArgs),
     /// Prints a bag and everything below it as a tree
     #[command(after_help = examples::TREE)]
@@ -107,10 +105,10 @@ pub enum Command {
     #[command(after_help = examples::ATTRS)]
     Attrs(ReadArgs),
     /// Lists the bag nodes that match a pattern: PATH, tab, VALUE
-    #[command(after_help = examples::QUERY)]
+    #[command(after_help = examples::QUERY, aliases = ["find", "search"])]
     Query(QueryArgs),
     /// Writes a value or an attribute, and prints the revision
-    #[command(after_help = examples::SET)]
+    #[command(after_help = examples::SET, aliases = ["put", "write"])]
     Set(SetArgs),
     /// Increments a counter and prints the revision; concurrent increments add up
     #[command(after_help = examples::ADD)]
@@ -119,7 +117,7 @@ pub enum Command {
     #[command(after_help = examples::APPEND)]
     Append(AppendArgs),
     /// Removes a bag node and everything below it, or removes attributes
-    #[command(after_help = examples::RM)]
+    #[command(after_help = examples::RM, aliases = ["delete", "del", "remove"])]
     Rm(RemoveArgs),
     /// Drops a resolver's cached value, so that the next read recomputes the value
     #[command(after_help = examples::INVALIDATE)]
@@ -131,7 +129,7 @@ pub enum Command {
     #[command(after_help = examples::MATERIALISE)]
     Materialise(EditArgs),
     /// Moves a bag node to another path in the same store
-    #[command(after_help = examples::MV)]
+    #[command(after_help = examples::MV, alias = "move")]
     Mv(MoveArgs),
     /// Changes the label of a bag node
     #[command(after_help = examples::RENAME)]
@@ -152,13 +150,13 @@ pub enum Command {
     #[command(after_help = examples::RESTORE)]
     Restore(RestoreArgs),
     /// Prints changes as they happen: REV KIND PATH OLD -> NEW
-    #[command(after_help = examples::WATCH)]
+    #[command(after_help = examples::WATCH, aliases = ["subscribe", "sub"])]
     Watch(WatchArgs),
     /// Imports a JSON, JSON Lines, YAML, TOML, CSV, TSV, XML, .env or .properties file into a bag
-    #[command(after_help = examples::IMPORT)]
+    #[command(after_help = examples::IMPORT, alias = "load")]
     Import(ImportArgs),
     /// Exports a bag as JSON, XML or CSV
-    #[command(after_help = examples::EXPORT)]
+    #[command(after_help = examples::EXPORT, alias = "dump")]
     Export(ExportArgs),
     /// Prints your public key; creates the key pair on first use
     #[command(after_help = examples::KEY)]
@@ -176,7 +174,7 @@ pub enum Command {
     #[command(after_help = examples::FORWARD)]
     Forward(ForwardArgs),
     /// Prints the name, key, version, URLs, stores and peers of a node
-    #[command(after_help = examples::STATUS)]
+    #[command(after_help = examples::STATUS, aliases = ["info", "ping"])]
     Status(LookArgs),
     /// Waits until a node responds, or until a bag node exists or has a given value
     #[command(after_help = examples::WAIT, mut_arg("timeout", |arg| {
@@ -204,7 +202,7 @@ pub enum Command {
     #[command(after_help = examples::CONTROL)]
     Control(ControlArgs),
     /// Prints who changed a bag node, when and how, newest first
-    #[command(after_help = examples::LOG)]
+    #[command(after_help = examples::LOG, alias = "history")]
     Log(LogArgs),
     /// Lists conflicts: concurrent or hidden values, label clashes, edits of removed records
     #[command(after_help = examples::CONFLICTS)]
@@ -264,11 +262,15 @@ pub enum Command {
         #[arg(long, short)]
         verbose: bool,
     },
-    /// Prints a completion script for a shell
+    /// Prints a completion script for a shell, or writes the man pages
     #[command(after_help = examples::COMPLETIONS)]
     Completions {
         /// The shell
-        shell: clap_complete::Shell,
+        #[arg(required_unless_present = "man")]
+        shell: Option<clap_complete::Shell>,
+        /// Writes a man page for each command into this directory
+        #[arg(long, value_name = "DIR", conflicts_with = "shell")]
+        man: Option<PathBuf>,
     },
 }
 

@@ -47,7 +47,7 @@ const PACKED_TEXTS: &[(&str, &str)] = &[
     ("man/man1/dhlrs-cluster-drain.1", r"\fB\-\-undo\fR"),
     (
         "root/usr/share/man/man1/dhlrs-serve.1.gz",
-        r"\fB\-\-config <FILE>\fR",
+        r"\fB\-\-config\fR",
     ),
     (
         "root/usr/share/doc/dhlrs/changelog.gz",

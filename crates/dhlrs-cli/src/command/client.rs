@@ -31,7 +31,7 @@ pub struct ClientArgs {
     /// Connects to the node at this URL, which routes requests to other nodes; $DHLRS_URL sets the default
     ///
     /// For a cluster, list several members: separate their URLs with commas, or repeat the option.
-    #[arg(long, value_name = "URL", default_values_t = [default_url()])]
+    #[arg(long, aliases = ["url", "connect"], value_name = "URL", default_values_t = [default_url()])]
     pub via: Vec<String>,
     /// Gives up if the node is silent for this time, e.g. 500ms, 5s, 2m
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration, allow_hyphen_values = true)]

@@ -57,7 +57,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Radio(args) => radio::radio(&args, json, &mut out)?,
         Command::Key(args) => key::key(&args, json, &mut out)?,
         Command::Version { verbose } => version::version(verbose, json, &mut out)?,
-        Command::Completions { shell } => completions::completions(shell, &mut out)?,
+        Command::Completions { shell, man } => completions::completions(shell, man, &mut out)?,
         command => ask(command, json, &mut out).await?,
     };
     // A full pipe must not block the thread that waits for Ctrl-C.

@@ -60,14 +60,12 @@ fn arguments_in_the_wrong_place_get_the_right_line() {
             "export //main lib.json",
             "dhlrs export '//main' --output lib.json",
         ),
-        ("get //main --connect ws://127.0.0.1:1", "--via specifies"),
     ] {
         says(&desk.run(line), 2, &[hint]);
     }
     for (line, hint) in [
         ("serve ./lib", "dhlrs serve --data ./lib"),
         ("serve lib.toml", "dhlrs serve --config lib.toml"),
-        ("serve --via ws://127.0.0.1:1", "--connect URL"),
         ("serve --store x,y", "--store a --store b"),
         ("serve --store x=replicated,y", "--store a --store b"),
     ] {

@@ -26,52 +26,16 @@ fn remarks(done: &Done, wanted: &[(&str, &str, &str)]) {
 #[test]
 fn words_of_other_programs() {
     let world = World::new();
-    for (words, said, remedy) in [
-        (&["put", "//main/a", "1"][..], "put", "`dhlrs set`"),
-        (&["delete", "//main/a"], "delete", "`dhlrs rm`"),
-        (&["subscribe", "//main"], "subscribe", "`dhlrs watch`"),
-        (&["list"], "list", "`dhlrs ls`"),
-        (&["start"], "start", "`dhlrs serve`"),
-        (&["stop"], "stop", "Ctrl-C"),
-        (&["history", "//field/a"], "history", "`dhlrs log`"),
-        (&["mkdir", "//main/a"], "mkdir", "dhlrs set"),
-        (&["cp", "//main/a", "//main/b"], "cp", "dhlrs export"),
-        (
-            &["serve", "--port", "7412"],
-            "--port",
-            "--listen ws://127.0.0.1:7412",
-        ),
-        (
-            &["get", "//main/a", "--port", "7412"],
-            "--port",
-            "--via ws://",
-        ),
-        (&["ls", "--host=far"], "--host", "--via ws://"),
-        (&["ls", "--static"], "--static", "specify a store"),
-        (
-            &["import", "//main", "a.csv", "--sep", ";"],
-            "--sep",
-            "--delimiter ';'",
-        ),
-        (
-            &["import", "//main", "a.csv", "--separator=;"],
-            "--separator",
-            "--delimiter ';'",
-        ),
-        (
-            &["import", "//main", "a.csv", "--charset", "latin1"],
-            "--charset",
-            "--encoding",
-        ),
-        (
-            &["set", "//main/a", "1", "--force"],
-            "--force",
-            "--overwrite",
-        ),
-        (&["export", "//main", "--pretty"], "--pretty", "dhlrs tree"),
-    ] {
-        alone(&world, words, (2, "usage", said, remedy));
-    }
+    let server = world.serve::<&str>(&[]);
+    server.dhlrs(&world, &["put", "//main/a", "1"]).ok();
+    assert_eq!(server.dhlrs(&world, &["cat", "//main/a"]).ok(), "1\n");
+    server.dhlrs(&world, &["delete", "//main/a"]).ok();
+    assert_eq!(server.dhlrs(&world, &["list", "//main"]).ok(), "");
+    alone(
+        &world,
+        &["ls", "--static"],
+        (2, "usage", "--static", "specify a store"),
+    );
 }
 
 #[test]
