@@ -4,6 +4,7 @@ pub(crate) mod export;
 pub(crate) mod fetch;
 pub(crate) mod follow;
 pub(crate) mod history;
+mod query_table;
 pub(crate) mod reports;
 pub(crate) mod rows;
 pub(crate) mod search;

@@ -86,6 +86,7 @@ pub fn plan_import(
             "an import needs the path of a bag node, and rows without attributes or resolvers",
         ));
     }
+    let below = &*table::with_column_types(below, old, &part.rules);
     let top = Row {
         value,
         attributes: shape_mark(part.is_list.then_some(Shape::List)),

@@ -48,7 +48,7 @@ pub enum FileErrorKind {
     /// The content cannot be stored at this address: the root of a store must be a bag, and paths must stay within
     /// their limits.
     Unfit,
-    /// A dry run found that the file has a bag at a path where the store has a value.
+    /// An XML or typed file has a bag at a path where the store has a value.
     BagOverValue,
     /// The top level of the file cannot be merged with the stored data: one is a list and the other is an object, or
     /// rows without a key differ from the stored rows.
@@ -61,6 +61,8 @@ pub enum FileErrorKind {
     NothingReplaced,
     /// The table would have too many columns, or too many bytes in a row.
     TableTooLarge,
+    /// The output format cannot hold the data, or the name of the file asks for a format that cannot be written.
+    Unwritable,
     /// The store has no bag node at this path.
     Missing,
     /// The bag node is a single value, but a table needs a bag of records.
@@ -146,6 +148,10 @@ impl FileError {
     /// Creates an error with the message of its cause.
     pub(crate) fn of(kind: FileErrorKind, cause: impl Error + Send + Sync + 'static) -> Self {
         Self::new(kind, cause.to_string()).caused_by(cause)
+    }
+
+    pub(crate) fn unwritable(message: impl Into<String>) -> Self {
+        Self::new(FileErrorKind::Unwritable, message)
     }
 
     pub(crate) fn unreadable(file: &Path, cause: io::Error) -> Self {

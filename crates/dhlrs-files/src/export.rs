@@ -1,17 +1,23 @@
 //! Exports a branch at one revision, page by page.
 
 pub(crate) mod attachments;
+mod conversion;
+pub(crate) mod format;
 mod notes;
 pub(crate) mod record;
+mod settings;
 pub(crate) mod table;
 mod tags;
+#[cfg(feature = "toml")]
+mod toml;
+mod yaml;
 
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{Seek, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use dhlrs_bag::formats::{
-    JsonDocumentWriter, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
+    JsonDocumentWriter, LossKind, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
 };
 use dhlrs_bag::{Attributes, Row, Value, marks};
 use dhlrs_clock::Stamp;
@@ -19,19 +25,16 @@ use dhlrs_node::{DEFAULT_TIMEOUT_MS, GetBuilder, IntoPath, ReadBuilder, RowStrea
 use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
 use dhlrs_reducer::FieldRecords;
 use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, View};
-use tempfile::SpooledTempFile;
 
 use self::attachments::Attachments;
+use self::format::OutputFormat;
 use self::table::{Style, TableChanges, TableWriter};
 use self::tags::TagEscaper;
 use crate::error::{FileError, FileErrorKind};
 use crate::expiry::ExpiryWriter;
 use crate::progress::Progress;
+use crate::spool::Spool;
 use crate::stored::branch_row;
-
-/// The maximum bytes of a list that are buffered in memory until the list's end is known. The rest goes to a temporary
-/// file.
-const SPOOL_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Writes a branch of a store as a document, all at one revision. Resolvers are not run.
 #[derive(Debug)]
@@ -54,23 +57,6 @@ struct ExportOptions {
     at: Option<Stamp>,
     /// `None`: the default timeout.
     timeout: Option<Duration>,
-}
-
-/// The formats that an export writes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum OutputFormat {
-    /// JSON for other programs.
-    #[default]
-    Json,
-    /// JSON with types, attributes, resolvers and expiry times. Importing it reproduces the tree.
-    TypedJson,
-    /// XML for other programs, below a root element.
-    Xml,
-    /// XML with types, attributes, resolvers and expiry times.
-    TypedXml,
-    /// A table with a row for each child of the bag.
-    Csv,
 }
 
 /// The result of an export: the differences between the document and the store.
@@ -126,8 +112,8 @@ impl Export {
         self
     }
 
-    /// In plain JSON, writes records as a list if this field contains their labels. In a table, sets the name of the
-    /// label column.
+    /// In plain JSON, JSON Lines, YAML and TOML, writes records as a list if this field contains their labels. In a
+    /// table, sets the name of the label column.
     pub fn key(mut self, field: impl Into<String>) -> Self {
         self.options.key = Some(field.into());
         self
@@ -232,16 +218,13 @@ impl Export {
             rows,
         };
         let form = match options.format {
-            OutputFormat::Json => Form::PlainJson {
-                key: options.key.clone(),
-            },
-            OutputFormat::Csv if top.value.is_some() => {
+            OutputFormat::Csv | OutputFormat::Tsv if top.value.is_some() => {
                 let message = format!(
                     "{address} is one value, but only a bag of records can be exported as a table"
                 );
                 return Err(FileError::new(FileErrorKind::NotATable, message));
             }
-            OutputFormat::Csv => Form::Table(Style::of(&options)),
+            OutputFormat::Csv | OutputFormat::Tsv => Form::Table(Style::of(&options)),
             OutputFormat::TypedJson => Form::TypedJson,
             OutputFormat::Xml | OutputFormat::TypedXml => Form::Xml {
                 form: if options.format == OutputFormat::TypedXml {
@@ -253,6 +236,10 @@ impl Export {
                     Some(name) => name.to_owned(),
                     None => root_name(&address),
                 },
+            },
+            format => Form::Document {
+                format,
+                key: options.key.clone(),
             },
         };
         Ok(OpenExport {
@@ -272,7 +259,8 @@ impl OpenExport {
     ///
     /// # Errors
     ///
-    /// `Io`, `TableTooLarge`, or `Request` if the store fails. The document is then incomplete.
+    /// `Io`, `TableTooLarge`, `Unwritable` if the format cannot hold the data, or `Request` if the store fails. The
+    /// document is then incomplete.
     pub async fn write(mut self, mut out: impl Write + Send) -> Result<ExportReport, FileError> {
         let lost = document(&self.top, &mut self.rows, &self.form, &mut out).await?;
         let (losses, table) = match lost {
@@ -280,6 +268,16 @@ impl OpenExport {
             Lost::OfDocument(losses) => (losses, TableChanges::default()),
             Lost::OfTable(changes) => (Losses::default(), changes),
         };
+        if losses.characters > 0 {
+            let first = losses
+                .first
+                .iter()
+                .find(|loss| loss.kind == LossKind::Characters);
+            let place = first.map_or_else(String::new, |loss| format!(" in `{}`", loss.path));
+            return Err(FileError::unwritable(format!(
+                "XML cannot hold the control characters{place}"
+            )));
+        }
         let records_left_out = match self.is_whole_store {
             true => count_field_records(&self.store, self.timeout).await,
             false => Ok(0),
@@ -349,9 +347,16 @@ pub(crate) fn root_name(address: &Address) -> String {
 /// The output format.
 #[derive(Debug)]
 enum Form {
-    PlainJson { key: Option<String> },
+    /// Plain JSON, or a format that is converted from it.
+    Document {
+        format: OutputFormat,
+        key: Option<String>,
+    },
     TypedJson,
-    Xml { form: XmlForm, root: String },
+    Xml {
+        form: XmlForm,
+        root: String,
+    },
     Table(Style),
 }
 
@@ -385,7 +390,7 @@ async fn document<W: Write + Send>(
             .and_then(Value::as_list)
             .is_some();
         let hidden: &[&str] = match form {
-            Form::PlainJson { .. } if top.value.is_some() => {
+            Form::Document { .. } if top.value.is_some() => {
                 &[marks::SHAPE, marks::POSITION, marks::NUMBERS]
             }
             // This attribute lists the numbers of removed items. Plain XML would reimport that list as a string, and
@@ -404,8 +409,7 @@ async fn document<W: Write + Send>(
     let attributes = &shown(top.attributes.clone());
     let losses = match (&top.value, form) {
         (_, Form::Table(style)) => {
-            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut table = TableWriter::new(style.clone(), spool, attributes);
+            let mut table = TableWriter::new(style.clone(), attributes);
             while let Some(row) = next(rows).await? {
                 table.row(row)?;
             }
@@ -415,8 +419,19 @@ async fn document<W: Write + Send>(
             TypedJsonWriter::value(&mut out, value, attributes)?;
             Lost::Nothing
         }
-        (Some(value), Form::PlainJson { .. }) => {
-            Lost::OfDocument(PlainJsonWriter::value(&mut out, value, attributes)?)
+        (
+            _,
+            Form::Document {
+                format: OutputFormat::Json,
+                key,
+            },
+        ) => Lost::OfDocument(json(top, attributes, rows, key, false, &mut out).await?),
+        (_, Form::Document { format, key }) => {
+            let (mut spool, is_typed) = (Spool::new(), *format != OutputFormat::Jsonl);
+            let mut losses = json(top, attributes, rows, key, is_typed, &mut spool).await?;
+            spool.rewind()?;
+            losses.values += conversion::write(*format, spool, &mut out)?;
+            Lost::OfDocument(losses)
         }
         (Some(value), Form::Xml { form, root }) => {
             Lost::OfDocument(XmlWriter::value(&mut out, *form, root, value, attributes)?)
@@ -428,16 +443,6 @@ async fn document<W: Write + Send>(
             }
             bag.finish(attributes)?;
             Lost::Nothing
-        }
-        (None, Form::PlainJson { key }) => {
-            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone()).of(attributes);
-            let mut tags = TagEscaper::default();
-            while let Some(row) = next(rows).await? {
-                tags.row(row, |row| bag.row(row))?;
-            }
-            tags.finish(|row| bag.row(row))?;
-            Lost::OfDocument(bag.finish(attributes)?.1)
         }
         (None, Form::Xml { form, root }) => {
             let mut bag = XmlWriter::begin(&mut out, *form, root, attributes)?;
@@ -452,40 +457,28 @@ async fn document<W: Write + Send>(
     Ok(losses)
 }
 
-/// A temporary file whose error messages state that they concern a temporary file.
-struct Spool(SpooledTempFile);
-
-impl Spool {
-    fn named(cause: io::Error) -> io::Error {
-        let place = std::env::temp_dir();
-        let text = format!(
-            "cannot use a temporary file in {}: {cause}",
-            place.display()
-        );
-        io::Error::new(cause.kind(), text)
+/// With `is_typed`, the values below a bag have type tags.
+async fn json(
+    top: &ReadRow,
+    attributes: &Attributes,
+    rows: &mut ExportedRows,
+    key: &Option<String>,
+    is_typed: bool,
+    out: &mut (dyn Write + Send),
+) -> Result<Losses, FileError> {
+    if let Some(value) = &top.value {
+        return Ok(PlainJsonWriter::value(out, value, attributes)?);
     }
-}
-
-impl Read for Spool {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).map_err(Self::named)
+    let mut bag = JsonDocumentWriter::new(out, Spool::new(), key.clone()).of(attributes);
+    if is_typed {
+        bag = bag.with_types();
     }
-}
-
-impl Write for Spool {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).map_err(Self::named)
+    let mut tags = TagEscaper::default();
+    while let Some(row) = next(rows).await? {
+        tags.row(row, |row| bag.row(row))?;
     }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush().map_err(Self::named)
-    }
-}
-
-impl Seek for Spool {
-    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.0.seek(to).map_err(Self::named)
-    }
+    tags.finish(|row| bag.row(row))?;
+    Ok(bag.finish(attributes)?.1)
 }
 
 async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, FileError> {

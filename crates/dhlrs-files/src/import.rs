@@ -5,10 +5,12 @@ mod cell;
 pub(crate) mod column_type;
 mod comparison;
 mod displaced;
-mod document;
-mod dotenv;
+pub(crate) mod document;
+pub(crate) mod dotenv;
 pub(crate) mod form;
+mod lists;
 mod odd_rows;
+mod outline;
 mod parts;
 mod properties;
 mod reading;
@@ -22,8 +24,6 @@ mod toml;
 mod writing;
 #[cfg(feature = "yaml")]
 mod yaml;
-#[cfg(feature = "yaml")]
-mod yaml_controls;
 #[cfg(feature = "yaml")]
 mod yaml_scalar;
 
@@ -39,14 +39,15 @@ use dhlrs_wire::RevisionFrom;
 use crate::error::FileError;
 use crate::import::column_type::ColumnType;
 use crate::import::form::InputFormat;
+use crate::import::reading::Input;
 use crate::import::report::ImportReport;
 use crate::note::{FileNote, Notes};
 use crate::progress::Progress;
 
 /// Reads a file into a bag of a local or remote store.
 ///
-/// By default, the file is merged with the bag, batch by batch, so an interrupted import can be
-/// repeated. [`replace`](Self::replace), [`if_missing`](Self::if_missing) and
+/// The whole file is validated first. By default, it is then merged with the bag, batch by batch, so an interrupted
+/// import can be repeated. [`replace`](Self::replace), [`if_missing`](Self::if_missing) and
 /// [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
 /// Objects are merged, and lists are replaced. An item that stays keeps its label.
 #[derive(Debug)]
@@ -136,7 +137,8 @@ impl Import {
         self
     }
 
-    /// Sets the type of a column of a table. The default is text.
+    /// Sets the type of a column of a table. By default, a stored column keeps its type. A new column becomes an int or
+    /// a decimal if all its cells print back unchanged, and otherwise text.
     pub fn column_type(mut self, column: impl Into<String>, wanted: ColumnType) -> Self {
         self.options.column_types.push((column.into(), wanted));
         self
@@ -206,7 +208,7 @@ impl Import {
         self
     }
 
-    /// Sets a callback that receives the number of bytes read so far, and the size of the file if it is known.
+    /// Sets a callback that receives the number of bytes read so far, and the size of the file.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
@@ -231,19 +233,24 @@ impl Import {
         let unreadable = |cause| FileError::unreadable(path, cause);
         let file = tokio::fs::File::open(path).await.map_err(unreadable)?;
         let facts = file.metadata().await.map_err(unreadable)?;
-        self.progress.total = facts.is_file().then_some(facts.len());
-        self.file_name(path).read(file.into_std().await).await
+        let file = file.into_std().await;
+        self = self.file_name(path);
+        if !facts.is_file() {
+            return self.read(file).await;
+        }
+        writing::import(self, Input::File(file)).await
     }
 
-    /// Imports all of `input`, which is read on a blocking thread. Check [`ImportReport::skipped`]:
-    /// a skipped bag node is not an error.
+    /// Imports all of `input`, which is read on a blocking thread, and beyond 8 MiB into a temporary file. Check
+    /// [`ImportReport::skipped`]: a skipped bag node is not an error.
     ///
     /// # Errors
     ///
     /// `Format` for a malformed file, `ImportWrite` or `Request` if the store fails or refuses, and the errors of
-    /// comparing the file with the store. The batches before an error stay written.
+    /// comparing the file with the store. A malformed file changes nothing. After other errors, the earlier batches stay
+    /// written.
     pub async fn read(self, input: impl Read + Send + 'static) -> Result<ImportReport, FileError> {
-        writing::import(self, Box::new(input)).await
+        writing::import(self, Input::Stream(Box::new(input))).await
     }
 }
 

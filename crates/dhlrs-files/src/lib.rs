@@ -3,7 +3,7 @@
 //! | type | purpose |
 //! |---|---|
 //! | [`Import`] | reads JSON, JSON Lines, CSV, TSV, XML, YAML, TOML, `.env` or `.properties` into a bag |
-//! | [`Export`] | writes a branch as JSON, XML or CSV |
+//! | [`Export`] | writes a branch in any of these formats |
 //! | [`Backup`] | copies a data directory, even while its node is running |
 //! | [`Verify`] | reads every byte of a data directory, and reports corruption |
 //! | [`Restore`] | restores one branch of a running store to an earlier state (point-in-time recovery) |
@@ -48,6 +48,7 @@ mod note;
 mod past;
 mod progress;
 mod restore;
+mod spool;
 mod stored;
 mod verify;
 
@@ -59,8 +60,11 @@ pub use backup::{Backup, BackupReport};
 pub use dhlrs_json::difference::{PlannedChange, PlannedChangeKind, PlannedState};
 pub use dhlrs_store::BranchChange;
 pub use error::{FileError, FileErrorKind};
+pub use export::format::OutputFormat;
+#[doc(hidden)]
+pub use export::table::QueryTable;
 pub use export::table::TableChanges;
-pub use export::{Export, ExportReport, OpenExport, OutputFormat, count_field_records};
+pub use export::{Export, ExportReport, OpenExport, count_field_records};
 #[doc(hidden)]
 pub use history::{StoredChanges, StoredEvents, StoredHistory, table::HistoryTable};
 pub use import::Import;

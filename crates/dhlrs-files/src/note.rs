@@ -5,7 +5,6 @@ pub(crate) mod ambiguities;
 use std::fmt;
 
 use dhlrs_bag::Label;
-use dhlrs_bag::formats::TextEncoding;
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 
@@ -40,8 +39,6 @@ pub enum FileNote {
         /// The number of further labels.
         others: u64,
     },
-    /// The file is valid UTF-8 and was read as such, although it declares this encoding.
-    Misdeclared(TextEncoding),
     /// This many attachments were removed, because the file lacks them.
     AttachmentsRemoved(u64),
     /// The difference does not fit one transaction, so readers can see intermediate states.
@@ -110,11 +107,6 @@ impl fmt::Display for FileNote {
                 }
                 f.write_str(", because a replicated store reserves labels of the form label~ID for conflicts")
             }
-            Self::Misdeclared(declared) => write!(
-                f,
-                "the text is valid UTF-8 and is read as such, although it declares {}",
-                declared.name()
-            ),
             Self::AttachmentsRemoved(count) => write!(
                 f,
                 "removed {} that the file does not contain",

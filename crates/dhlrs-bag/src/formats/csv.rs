@@ -28,6 +28,7 @@ pub const CSV_ROW_BYTES_MAX: usize = 16 * 1024 * 1024;
 ///   column. The key cell is also kept as a field.
 /// - The column separator is detected from the header: a comma, a semicolon, a tab or `|`. A first line such as `sep=;`
 ///   also specifies it. An ambiguous separator is an error.
+/// - If the header has spaces beside a separator, all cells lose the spaces around them, except within quotes.
 /// - Empty rows are skipped, as are repetitions of a multi-column header, which occur in concatenated files. Missing
 ///   trailing cells become empty Texts. A cell without a column is an error, unless it is empty.
 /// - An unclosed quote, text outside the quotes of a cell, and a row that is quoted as a whole are errors. A row that
@@ -228,15 +229,8 @@ impl<R: Read> CsvReader<R> {
             self.key_column = names().position(|name| name == Some(key));
             if self.key_column.is_none() {
                 let names: Vec<&str> = names().flatten().collect();
-                let message = match names.iter().find(|name| name.trim() == key) {
-                    Some(name) => {
-                        format!("no column is called `{key}`: `{name}` has spaces around its name")
-                    }
-                    None => format!(
-                        "no column is called `{key}`; the columns are {}",
-                        names.join(", ")
-                    ),
-                };
+                let names_text = names.join(", ");
+                let message = format!("no column is called `{key}`; the columns are {names_text}");
                 let error = self.error(Kind::MissingKey, message);
                 // A line that fills only one or a few cells is probably a title rather than the header.
                 return Err(match names.len() == 1 || names.len() < self.columns.len() {
@@ -353,7 +347,7 @@ impl<R: Read> CsvReader<R> {
             self.line = rows.get_mut().next_row();
             match read {
                 Ok(false) => return Ok(false),
-                Ok(true) if self.record.iter().all(|cell| cell.trim().is_empty()) => {}
+                Ok(true) if self.record.iter().all(is_blank) => {}
                 Ok(true) if repeats(&self.columns, &self.record) => {}
                 Ok(true) => return Ok(true),
                 Err(cause) => return Err(self.unreadable(cause.into_kind())),
@@ -393,12 +387,22 @@ impl<R: Read> Iterator for CsvReader<R> {
     }
 }
 
+// `copy a.csv+b.csv` on Windows ends its result with the control character 0x1A.
+fn is_blank(cell: &str) -> bool {
+    cell.chars().all(|c| c.is_whitespace() || c.is_control())
+}
+
 // Returns whether a row repeats the header. In a single-column table, such a row may be ordinary data.
 fn repeats(columns: &[Option<Label>], row: &StringRecord) -> bool {
     let names = columns
         .iter()
         .map(|name| name.as_deref().unwrap_or_default());
-    columns.len() > 1 && names.eq(row.iter())
+    // A file that was appended has kept its byte order mark, which also hides the quotes of its first cell.
+    let cells = row.iter().map(|cell| match cell.strip_prefix('\u{feff}') {
+        Some(name) => name.trim_matches('"'),
+        None => cell,
+    });
+    columns.len() > 1 && names.eq(cells)
 }
 
 // Skips a line ending in `\r\n`, `\n` or `\r`. Returns whether there was a line.

@@ -17,7 +17,7 @@ mod typed_reader;
 mod typed_writer;
 mod value;
 
-pub use content::{content_from_json, typed_value};
+pub use content::{content_from_json, is_escaped_tag, typed_value};
 pub use document_writer::{JsonDocumentWriter, file_to_json};
 pub use lines::JsonLines;
 pub use plain_reader::{DocumentRules, PlainJsonReader};

@@ -171,9 +171,9 @@ Examples:
 Tables: the column separator (comma, semicolon, | or tab) is detected from the header. Empty rows
 are skipped.
 
-Types: JSON, YAML and TOML values keep their types. Table cells become strings, unless --types
-specifies another type. XML text and attributes also become strings, unless the file was written by
-`export --typed`.";
+Types: JSON, YAML and TOML values keep their types. A column of a table becomes int or decimal if
+all its cells print back unchanged, and otherwise text; --types specifies another type. XML text
+and attributes become strings, unless the file was written by `export --typed`.";
 
 pub(super) const TRANSACTION: &str = r#"Each line of stdin is a step, a JSON object with these fields:
 
@@ -208,11 +208,12 @@ Examples:
   dhlrs export '//main/orders'
   dhlrs export '//main/records' --key id
   dhlrs export '//main/orders' --format xml
-  dhlrs export '//main/wells' --format csv --output wells.csv
+  dhlrs export '//main/wells' --output wells.csv
+  dhlrs export '//main/app' --output app.env
   dhlrs export '//main' --typed --output main.json
 
-Without --typed, export writes a plain document, and reports any data that the format cannot
-preserve.
+Without --typed, export writes a plain document, and reports the types and attributes that it leaves
+out. It refuses data that the format cannot hold, such as an object in a .env file.
 
 JSON: a bag becomes a list if its labels are 0, 1, 2, … and at least one child is not a scalar.
 A bag that was written as a JSON list also becomes a list. Other bags become objects.

@@ -7,7 +7,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_wire::RevisionFrom;
 
 use super::ClientArgs;
-use super::write::parse_delimiter;
+use super::write::{FileFormat, parse_delimiter};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 use crate::values::moment::parse_moment;
@@ -122,9 +122,9 @@ pub struct ExportArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The output format
-    #[arg(long, value_enum, default_value_t = ExportFormat::Json)]
-    pub format: ExportFormat,
+    /// The output format; by default chosen by the name of --output, or else JSON
+    #[arg(long, value_enum)]
+    pub format: Option<FileFormat>,
     /// Preserves types, attributes and resolvers, so that importing the file recreates the same tree
     #[arg(long)]
     pub typed: bool,
@@ -133,13 +133,13 @@ pub struct ExportArgs {
     /// A bag becomes a list if each child's label equals the value of its FIELD. In CSV, FIELD is the name of the label column.
     #[arg(long, value_name = "FIELD", conflicts_with = "typed")]
     pub key: Option<String>,
-    /// With --format csv: the column separator, one character or tab; by default a comma
+    /// In a table: the column separator, one character or tab; by default a comma
     #[arg(long, value_name = "CHAR", value_parser = parse_delimiter)]
     pub delimiter: Option<u8>,
-    /// With --format csv: writes 1250.5 as 1250,5, and changes the default separator to a semicolon
+    /// In a table: writes 1250.5 as 1250,5, and changes the default separator to a semicolon
     #[arg(long)]
     pub decimal_comma: bool,
-    /// With --format csv: saves the attachments in DIR, and lists their file names in the table
+    /// For a table: saves the attachments in DIR, and lists their file names in the table
     #[arg(long, value_name = "DIR")]
     pub attachments: Option<PathBuf>,
     /// Writes to this file; it is named FILE.incomplete until the export has finished
@@ -159,17 +159,6 @@ pub struct ExportArgs {
     /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
-}
-
-/// The output formats of `export`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum ExportFormat {
-    /// JSON
-    Json,
-    /// XML, wrapped in a root element
-    Xml,
-    /// A table with a row for each child of the bag
-    Csv,
 }
 
 fn parse_kind(text: &str) -> Result<ChangeKind, Failure> {

@@ -40,6 +40,9 @@ pub struct SearchArgs {
     /// Prints the next page; take CURSOR from the note printed with the previous page
     #[arg(long, value_name = "CURSOR")]
     pub cursor: Option<String>,
+    /// Prints a table for spreadsheets, with a row for each record
+    #[arg(long, conflicts_with_all = ["count", "follow"])]
+    pub csv: bool,
     /// Prints the result as one line of JSON, now and whenever it changes
     #[arg(long)]
     pub follow: bool,

@@ -273,7 +273,7 @@ pub struct ImportArgs {
     pub file: PathBuf,
     /// The file format; by default detected from the file extension or, failing that, from the first bytes
     #[arg(long, value_enum)]
-    pub format: Option<ImportFormat>,
+    pub format: Option<FileFormat>,
     /// Uses this field, column or XML attribute as the label of each record
     ///
     /// If a record has no field with this name, FIELD is read as a path within the record, e.g. state.id. By default, the records
@@ -298,17 +298,20 @@ pub struct ImportArgs {
     /// Records a reason with the changes; `dhlrs log` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// The column types of a table, e.g. level=float,at=timestamp, or auto; by default text
+    /// The column types of a table, e.g. level=float,at=timestamp, or auto
+    ///
+    /// By default, a stored column keeps its type. A new column becomes int or decimal if all its cells print back unchanged,
+    /// and otherwise text.
     ///
     /// With auto, a column becomes int, float, bool or timestamp if all its cells parse as that type. To override one column,
     /// write e.g. `auto,zip=text`. An empty cell in a typed column becomes null.
     #[arg(long, value_name = "COLUMN=TYPE,…", conflicts_with = "typed")]
     pub types: Vec<ColumnTypes>,
-    /// With --types: reads 1.250,5 as 1250.5
-    #[arg(long, requires = "types")]
+    /// Reads 2,5 as a number; with --types, also reads 1.250,5 as 1250.5
+    #[arg(long)]
     pub decimal_comma: bool,
     /// The column separator of a table: one character, or tab; by default detected from the header
-    #[arg(long, value_name = "CHAR", value_parser = parse_delimiter)]
+    #[arg(long, aliases = ["sep", "separator"], value_name = "CHAR", value_parser = parse_delimiter)]
     pub delimiter: Option<u8>,
     /// The line number of a table's header; the lines above it are skipped
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -316,7 +319,7 @@ pub struct ImportArgs {
     /// The encoding of the file, e.g. windows-1252 or utf-16le
     ///
     /// The default is the encoding that the file declares, or UTF-8 if it declares none.
-    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    #[arg(long, alias = "charset", value_name = "NAME", value_parser = parse_encoding)]
     pub encoding: Option<TextEncoding>,
     /// Preserves application-specific YAML tags, such as !include and !secret, without evaluating them
     ///
@@ -332,9 +335,9 @@ pub struct ImportArgs {
     pub client: ClientArgs,
 }
 
-/// The input formats of `import`.
+/// The formats of `import` and `export`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum ImportFormat {
+pub enum FileFormat {
     /// JSON
     Json,
     /// JSON Lines: one record per line
@@ -349,13 +352,29 @@ pub enum ImportFormat {
     Csv,
     /// Tab-separated values with a header
     Tsv,
-    /// XML; the root element corresponds to the target bag
+    /// XML; the root element corresponds to the bag
     Xml,
     /// A .env file: NAME=VALUE on each line
     #[value(alias = "dotenv")]
     Env,
     /// A Java .properties file
     Properties,
+}
+
+impl From<FileFormat> for dhlrs::files::InputFormat {
+    fn from(format: FileFormat) -> Self {
+        match format {
+            FileFormat::Json => Self::Json,
+            FileFormat::Jsonl => Self::Jsonl,
+            FileFormat::Yaml => Self::Yaml,
+            FileFormat::Toml => Self::Toml,
+            FileFormat::Csv => Self::Csv,
+            FileFormat::Tsv => Self::Tsv,
+            FileFormat::Xml => Self::Xml,
+            FileFormat::Env => Self::Env,
+            FileFormat::Properties => Self::Properties,
+        }
+    }
 }
 
 pub(super) fn parse_delimiter(text: &str) -> Result<u8, Failure> {

@@ -23,7 +23,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
     let (kind, hint) = match error.kind() {
         Kind::TooLargeToCompare => (
             BadInput,
-            "import the file in parts, or remove the bag with `dhlrs rm` and import without --replace, --if-missing and --dry-run",
+            "import into a smaller bag, or remove the bag with `dhlrs rm` and import without --replace, --if-missing and --dry-run",
         ),
         Kind::Unfit => (
             BadInput,
@@ -31,7 +31,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         ),
         Kind::BagOverValue => (
             BadInput,
-            "--replace makes the store equal to the file; --replace --dry-run shows the differences",
+            "`dhlrs rm` removes the value, and --replace makes the store equal to the file; --replace --dry-run shows the differences",
         ),
         Kind::OtherData => (
             BadInput,
@@ -53,6 +53,10 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         Kind::TableTooLarge => (
             Usage,
             "export the bag whose children are the records, or use --format json",
+        ),
+        Kind::Unwritable => (
+            Usage,
+            "export other data, or choose another format; JSON holds any data",
         ),
         Kind::Missing => (
             Missing,
@@ -183,9 +187,7 @@ pub(crate) fn import_failure(cause: &FormatError) -> Failure {
         }
         (_, kind) => hint_for(kind),
     };
-    Failure::new(FailureKind::BadInput, cause.to_string()).hint(format!(
-        "{hint}; then import the file again: bag nodes that are already there are merged"
-    ))
+    Failure::new(FailureKind::BadInput, cause.to_string()).hint(hint)
 }
 
 fn hint_for(kind: FormatErrorKind) -> &'static str {
@@ -195,7 +197,7 @@ fn hint_for(kind: FormatErrorKind) -> &'static str {
             "correct the file at that position; if it has another format, add --format json, jsonl, yaml, toml, csv, tsv, xml, env or properties"
         }
         FormatErrorKind::MissingKey | FormatErrorKind::DuplicateKey => {
-            "choose a --key field that has a unique value in every record of the list; without --key, the labels are 0, 1, 2, …"
+            "choose a --key field that has a unique value in every record of the list; without --key, the records form a list"
         }
         FormatErrorKind::DuplicateLabel => {
             "the labels of a bag must be unique: rename one of the two, or remove it from the file"

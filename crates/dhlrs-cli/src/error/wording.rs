@@ -9,6 +9,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("`InputFormat::Properties`", "--format properties"),
     ("`Import::header_line`", "--header-line N"),
     ("`Import::keep_tags`", "--keep-tags"),
+    ("`Export::key`", "--key FIELD"),
     ("`Import::column_type`", "--types"),
     ("`NodeBuilder::access_file`", "--access FILE"),
     ("`NodeBuilder::allow`", "`--allow KEY`"),

@@ -1,14 +1,14 @@
-//! `export`: writes a branch as JSON, XML or CSV.
+//! `export`: writes a branch in a file format.
 
 use std::error::Error as _;
 use std::io;
 
-use dhlrs::files::{Export, FileError, OutputFormat, TableChanges};
+use dhlrs::files::{Export, FileError, FileErrorKind, InputFormat, OutputFormat, TableChanges};
 use dhlrs_bag::formats::{Loss, LossKind, Losses, text_to_json};
 use dhlrs_path::StoreAddress;
 
 use crate::client::Client;
-use crate::command::{ExportArgs, ExportFormat};
+use crate::command::ExportArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::notes::{note, remark, remark_all};
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
@@ -17,20 +17,32 @@ use crate::render::counted;
 /// Rejects options that do not apply to the chosen format.
 pub(crate) fn check(args: &ExportArgs) -> Result<(), Failure> {
     super::follow::check(&args.exec)?;
-    let is_table = args.format == ExportFormat::Csv;
-    let (message, hint) = match is_table {
-        true if args.typed => (
-            "a table cannot store types",
-            "remove either --typed or --format csv",
+    format(args).map(drop)
+}
+
+pub(super) fn format(args: &ExportArgs) -> Result<OutputFormat, Failure> {
+    let format = match (args.format, &args.output) {
+        (Some(format), _) => InputFormat::from(format).into(),
+        (None, Some(file)) => OutputFormat::of_file_name(file)?,
+        (None, None) => OutputFormat::Json,
+    };
+    let (message, hint) = match format {
+        OutputFormat::Csv | OutputFormat::Tsv if !args.typed => return Ok(format),
+        _ if args.delimiter.is_some() || args.decimal_comma || args.attachments.is_some() => (
+            "--delimiter, --decimal-comma and --attachments apply only to tables",
+            "add --format csv, and omit --typed",
         ),
-        false if args.delimiter.is_some() || args.decimal_comma => (
-            "--delimiter and --decimal-comma apply only to tables",
-            "add --format csv",
+        OutputFormat::Xml if args.key.is_some() => (
+            "--key does not apply to XML: an element keeps the name that it was imported with",
+            "remove --key, or choose another format",
         ),
-        false if args.attachments.is_some() => {
-            ("--attachments applies only to tables", "add --format csv")
-        }
-        _ => return Ok(()),
+        OutputFormat::Json if args.typed => return Ok(OutputFormat::TypedJson),
+        OutputFormat::Xml if args.typed => return Ok(OutputFormat::TypedXml),
+        _ if args.typed => (
+            "only JSON and XML can store types",
+            "remove --typed, or add --format json",
+        ),
+        _ => return Ok(format),
     };
     Err(Failure::new(FailureKind::Usage, message).hint(hint))
 }
@@ -43,20 +55,19 @@ pub(crate) async fn export(
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target.store);
     let export = Export::new(&store, &args.target.path).timeout(client.timeout());
-    let export = with_options(export, &args).open().await?;
-    if args.format == ExportFormat::Xml && args.key.is_some() {
-        return Err(Failure::new(
-            FailureKind::Usage,
-            "--key applies only to JSON: in XML an element keeps the name that it was imported with",
-        )
-        .hint("remove either --key or --format xml"));
-    }
+    let format = format(&args)?;
+    let export = with_options(export, &args, format).open().await?;
     let report = match args.output.as_ref().filter(|path| !is_stdout(path)) {
         Some(path) => {
             let mut file = WholeFile::create(path)?;
             let written = export.write(file.out()).await;
             let report = written.map_err(|error| match output_error(&error) {
                 Some(cause) => file_failure(file.draft(), cause),
+                None if error.kind() == FileErrorKind::Unwritable => {
+                    // The refusal is the failure to report.
+                    let _ = std::fs::remove_file(file.draft());
+                    error.into()
+                }
                 None => Failure::from(error).at(format_args!(
                     "{} is left incomplete",
                     file.draft().display()
@@ -65,21 +76,15 @@ pub(crate) async fn export(
             file.finish()?;
             report
         }
-        None => export
-            .write(out)
-            .await
-            .map_err(|error| match output_error(&error) {
-                Some(cause) => stdout_failure(cause),
-                None => Failure::from(error).at("the output is left incomplete"),
-            })?,
+        None => export.write(out).await.map_err(stdout_error)?,
     };
     for line in loss_lines(&report.losses, json) {
         note(&line);
     }
     remark_table(&report.table, json);
     remark_all(&report.notes, json);
-    remark_name(&args, json);
-    if (args.typed || args.format == ExportFormat::Json) && report.attachments > 0 {
+    let is_table = matches!(format, OutputFormat::Csv | OutputFormat::Tsv);
+    if !is_table && report.attachments > 0 {
         remark(
             "attachments_left_out",
             &format!(
@@ -102,7 +107,7 @@ pub(crate) async fn export(
     Ok(Exit::Done)
 }
 
-pub(super) fn with_options(mut export: Export, args: &ExportArgs) -> Export {
+pub(super) fn with_options(mut export: Export, args: &ExportArgs, format: OutputFormat) -> Export {
     if args.decimal_comma {
         export = export.decimal_comma();
     }
@@ -118,13 +123,15 @@ pub(super) fn with_options(mut export: Export, args: &ExportArgs) -> Export {
     if let Some(at) = args.at {
         export = export.at(at);
     }
-    export.format(match args.format {
-        ExportFormat::Json if args.typed => OutputFormat::TypedJson,
-        ExportFormat::Json => OutputFormat::Json,
-        ExportFormat::Xml if args.typed => OutputFormat::TypedXml,
-        ExportFormat::Xml => OutputFormat::Xml,
-        ExportFormat::Csv => OutputFormat::Csv,
-    })
+    export.format(format)
+}
+
+pub(super) fn stdout_error(error: FileError) -> Failure {
+    match output_error(&error) {
+        Some(cause) => stdout_failure(cause),
+        None if error.kind() == FileErrorKind::Unwritable => error.into(),
+        None => Failure::from(error).at("the output is left incomplete"),
+    }
 }
 
 /// Returns the I/O error from writing the output, or `None` if the export failed for another reason.
@@ -157,8 +164,12 @@ fn remark_table(changes: &TableChanges, json: bool) {
             "an apostrophe was put before {} that a spreadsheet would interpret as a formula",
             counted(changes.guarded, "text")
         );
-        let hint = "numbers need no apostrophe: `dhlrs import --types` stores cells as numbers";
-        remark("formula_guarded", &message, hint, json);
+        remark(
+            "formula_guarded",
+            &message,
+            "`dhlrs import` removes it",
+            json,
+        );
     }
     if changes.pointed > 0 {
         let message = format!(
@@ -186,36 +197,6 @@ fn remark_table(changes: &TableChanges, json: bool) {
     }
 }
 
-/// Prints a note if the file extension suggests a format other than `--format`.
-fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
-    let file = args.output.as_ref()?;
-    let (written, own) = match args.format {
-        ExportFormat::Json => ("JSON", "json"),
-        ExportFormat::Xml => ("XML", "xml"),
-        ExportFormat::Csv if args.delimiter == Some(b'\t') => ("CSV with tabs", "tsv"),
-        ExportFormat::Csv => ("CSV", "csv"),
-    };
-    let ending = file.extension()?.to_string_lossy().to_ascii_lowercase();
-    let hint = match ending.as_str() {
-        ending if ending == own => return None,
-        "json" => "--format json writes JSON",
-        "xml" => "--format xml writes XML",
-        "csv" => "--format csv writes a table with commas",
-        "tsv" | "tab" => "--format csv --delimiter tab writes a table with tabs",
-        "xlsx" | "xls" | "ods" => {
-            "workbooks cannot be exported; spreadsheets can open a .csv file written with --format csv"
-        }
-        "yaml" | "yml" | "toml" | "ini" | "jsonl" | "ndjson" => "--format must be json, xml or csv",
-        _ => return None,
-    };
-    let message = format!(
-        "{} contains {written}, although its name suggests another format",
-        file.display()
-    );
-    remark("output_name", &message, hint, json);
-    Some(())
-}
-
 // Describes the data that the output format dropped or had to convert.
 pub(super) fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
     let Losses {
@@ -241,16 +222,12 @@ pub(super) fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
         };
     }
     let mut lines = Vec::new();
-    if attributes + resolvers + values + characters > 0 {
-        let spelled = match characters {
-            0 => String::new(),
-            _ => format!(", characters of {}", counted(*characters, "text")),
-        };
+    if attributes + resolvers + values > 0 {
         let first = left_out
             .first()
             .map_or_else(String::new, |loss| format!(" (first {loss})"));
         lines.push(format!(
-            "left out: {}, {}, the type of {}{spelled}{first}; --typed keeps them",
+            "left out: {}, {}, the type of {}{first}; --typed keeps them",
             counted(*attributes, "attribute"),
             counted(*resolvers, "resolver"),
             counted(*values, "value"),

@@ -14,7 +14,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::notes::{note, remark, tell};
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 use crate::process::children::{find_program, input_file};
-use crate::read::export::{loss_lines, with_options};
+use crate::read::export::{format, loss_lines, with_options};
 use crate::read::rows::{bag_json, default_json};
 use crate::read::watch::tell_losses;
 use crate::render::query_value;
@@ -61,12 +61,14 @@ async fn export_each(
     let store = client.store(&args.target.store);
     let mut follower =
         Follower::begin(store.clone(), args.target.path.clone(), client.timeout()).await?;
+    let format = format(args)?;
     let render = async |rows| {
         drop(rows);
         let mut document = Vec::new();
         let export = with_options(
             Export::new(&store, &args.target.path).timeout(client.timeout()),
             args,
+            format,
         );
         match export.write(&mut document).await {
             // The follower retries a failed request.

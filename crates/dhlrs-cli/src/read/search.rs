@@ -37,14 +37,19 @@ pub(crate) async fn query(
         out.line(&result_line(&hits, json))?;
         remark_notes(&hits.note_details, json);
     } else {
-        print_page(search, json, out).await?;
+        print_page(search, args.csv, json, out).await?;
     }
     out.flush()?;
     remark_reports(client, client.store(&target.store).address(), json).await;
     Ok(Exit::Done)
 }
 
-async fn print_page(search: SearchBuilder, json: bool, out: &mut Output) -> Result<(), Failure> {
+async fn print_page(
+    search: SearchBuilder,
+    csv: bool,
+    json: bool,
+    out: &mut Output,
+) -> Result<(), Failure> {
     let line = |hit: &Hit| {
         if json {
             hit.row_json()
@@ -52,7 +57,12 @@ async fn print_page(search: SearchBuilder, json: bool, out: &mut Output) -> Resu
             format!("{}\t{}", hit.path, hit.to_json())
         }
     };
-    if let Some(cursor) = print_all(search, line, json, out).await? {
+    let next = if csv {
+        super::query_table::print_table(search, json, out).await?
+    } else {
+        print_all(search, line, json, out).await?
+    };
+    if let Some(cursor) = next {
         out.flush()?;
         remark(
             "more",

@@ -40,17 +40,9 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
             "import to another address to keep the existing data",
         ),
         FileNote::ImportRelabelled { .. } => ("relabelled", "`dhlrs rename` changes the label"),
-        FileNote::Misdeclared(declared) => (
-            "encoding",
-            &*format!(
-                "--encoding {} reads the file in its declared encoding",
-                declared.name()
-            ),
-        ),
-        FileNote::AttachmentsRemoved(_) => (
-            "attachments_removed",
-            "without --replace, an import keeps such bag nodes",
-        ),
+        FileNote::AttachmentsRemoved(_) => {
+            ("attachments_removed", "`dhlrs restore` brings them back")
+        }
         FileNote::SeveralRevisions => (
             "several_revisions",
             "readers can see the intermediate states",
@@ -108,11 +100,6 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "sum_row",
             "if the row is not a record, remove it from the file, and import with --replace",
         ),
-        DoubtKind::ColumnSpaces => (
-            "column_spaces",
-            "spaces next to a separator become part of the labels and values: remove them from the file, or include \
-             the spaces when you address these labels",
-        ),
         DoubtKind::DetectedTypes => (
             "types",
             "--types auto,COLUMN=text keeps a column as it is written",
@@ -162,22 +149,13 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "repeated_name",
             "the last value is imported; remove the other assignments",
         ),
-        DoubtKind::Unexpanded => (
-            "unexpanded",
-            "${NAME} is expanded only if an earlier line defines NAME; for a literal $, put the value in single quotes",
-        ),
         DoubtKind::Backslash => (
             "backslash",
-            "check the imported value; for a literal backslash, double it in a .properties file, or put the value in \
-             single quotes in a .env file",
+            "check the imported value; for a literal backslash, put the value in single quotes",
         ),
         DoubtKind::KeptInValue => (
             "kept_in_value",
             "if these characters are not part of the setting, remove them and import again",
-        ),
-        DoubtKind::NoSeparator => (
-            "no_separator",
-            "write NAME=VALUE; a comment starts with # or !",
         ),
         DoubtKind::YamlColon => (
             "yaml_colon",

@@ -13,7 +13,7 @@ use crate::values::literal::ValueType;
 pub struct ColumnTypes {
     /// The columns with an explicit type.
     pub named: Vec<(String, ColumnType)>,
-    /// Whether the types of columns not in `named` are inferred from their cells. If not, those columns are text.
+    /// Whether the types of columns not in `named` are inferred from their cells.
     pub detects: bool,
 }
 

@@ -1,15 +1,15 @@
 //! `import`: reads a file into a bag.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path as FilePath;
 
-use dhlrs::files::{Import, ImportReport, InputFormat, SKIPPED_REASONS_MAX};
+use dhlrs::files::{Import, ImportReport, SKIPPED_REASONS_MAX};
 use dhlrs_bag::formats::{ReadNotes, text_to_json};
 use dhlrs_path::Address;
 
 use crate::client::Client;
-use crate::command::{ImportArgs, ImportFormat};
+use crate::command::ImportArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::{note, remark};
@@ -18,7 +18,7 @@ use crate::render::{counted, planned_line, remark_note};
 
 /// Checks that the file is readable before connecting to a node.
 pub(crate) fn check(args: &ImportArgs) -> Result<(), Failure> {
-    open(&args.file).map(drop)
+    size(&args.file).map(drop)
 }
 
 pub(crate) async fn import(
@@ -28,8 +28,7 @@ pub(crate) async fn import(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target.store);
-    let (input, bytes) = open(&args.file)?;
-    let bar = progress_bar(bytes);
+    let bar = progress_bar(size(&args.file)?);
     let import = Import::new(&store, &args.target.path)
         .timeout(client.timeout())
         .progress(follow_bytes(&bar))
@@ -40,24 +39,19 @@ pub(crate) async fn import(
                 remark_note(note, json);
             }
         });
-    let report = with_options(import, &args).read(input).await;
+    let import = with_options(import, &args);
+    let report = if is_stdin(&args.file) {
+        import.file_name(&args.file).read(io::stdin()).await
+    } else {
+        import.read_file(&args.file).await
+    };
     bar.finish_and_clear();
     print(&report?, &client.address(&args.target), json, out)
 }
 
 fn with_options(mut import: Import, args: &ImportArgs) -> Import {
     if let Some(format) = args.format {
-        import = import.format(match format {
-            ImportFormat::Json => InputFormat::Json,
-            ImportFormat::Jsonl => InputFormat::Jsonl,
-            ImportFormat::Yaml => InputFormat::Yaml,
-            ImportFormat::Toml => InputFormat::Toml,
-            ImportFormat::Csv => InputFormat::Csv,
-            ImportFormat::Tsv => InputFormat::Tsv,
-            ImportFormat::Xml => InputFormat::Xml,
-            ImportFormat::Env => InputFormat::Env,
-            ImportFormat::Properties => InputFormat::Properties,
-        });
+        import = import.format(format.into());
     }
     for (column, wanted) in args.types.iter().flat_map(|types| &types.named) {
         import = import.column_type(column, *wanted);
@@ -101,15 +95,17 @@ fn with_options(mut import: Import, args: &ImportArgs) -> Import {
     if let Some(revision) = args.if_unchanged_since {
         import = import.replace_if_unchanged_since(revision);
     }
-    import.file_name(&args.file)
+    import
 }
 
-type Input = Box<dyn Read + Send>;
+fn is_stdin(path: &FilePath) -> bool {
+    path == FilePath::new("-")
+}
 
-// Opens the input, and returns its length if known.
-fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
-    if path == FilePath::new("-") {
-        return Ok((Box::new(io::stdin()), None));
+// Checks that the input is readable, and returns its length if known.
+fn size(path: &FilePath) -> Result<Option<u64>, Failure> {
+    if is_stdin(path) {
+        return Ok(None);
     }
     let cannot = |cause: io::Error| {
         Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
@@ -117,12 +113,15 @@ fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
             .hint("specify a JSON, YAML, TOML, CSV or XML file that is readable, or - for standard input")
             .caused_by(cause)
     };
-    let file = File::open(path).map_err(cannot)?;
-    let facts = file.metadata().map_err(cannot)?;
+    let facts = path.metadata().map_err(cannot)?;
     if facts.is_dir() {
         return Err(cannot(io::ErrorKind::IsADirectory.into()));
     }
-    Ok((Box::new(file), facts.is_file().then_some(facts.len())))
+    // Opening a named pipe would consume its writer.
+    if facts.is_file() {
+        File::open(path).map_err(cannot)?;
+    }
+    Ok(facts.is_file().then_some(facts.len()))
 }
 
 fn print(

@@ -122,10 +122,9 @@ fn ambiguous_numbers_and_times_get_a_note() {
 }
 
 #[test]
-fn spaces_units_and_sums_draw_a_note() {
+fn units_and_sums_draw_a_note() {
     let desk = Desk::new();
     for (table, note) in [
-        ("plot, kg\na, 4\n", "` kg` has spaces"),
         (
             "plot,yield\n,kg\na,4\nb,5\n",
             "line 2 looks like a row of units",
@@ -160,11 +159,6 @@ fn a_key_that_no_column_has_names_the_likely_cause() {
         ),
         2,
         &["--header-line"],
-    );
-    says(
-        &desk.import("t.csv", "plot ,kg\na,4\n", "//main/t --key plot"),
-        2,
-        &["`plot ` has spaces"],
     );
 }
 

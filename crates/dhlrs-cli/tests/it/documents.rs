@@ -260,7 +260,7 @@ fn an_export_says_what_it_changed() {
         &["export", "//main", "--key", "id", "--format", "xml"],
     );
     assert!(
-        done.fails(2).contains("--key applies only to JSON"),
+        done.fails(2).contains("--key does not apply to XML"),
         "{done:?}"
     );
 }
@@ -321,28 +321,16 @@ fn a_label_that_is_too_long_is_skipped_and_named() {
     let long = "k".repeat(256);
     for (name, document, key, place) in [
         (
-            "key.yaml",
-            format!("{{\"a\":1,\n\"{long}\":{{\"b\":2}}}}"),
-            None,
-            "line 2: /kkk",
-        ),
-        (
-            "list.yaml",
-            format!("{{\"a\":1,\"{long}\":[[1]]}}"),
-            None,
-            "line 1: /kkk",
-        ),
-        (
             "id.json",
             format!("{{\"a\":1,\"l\":[{{\"id\":\"{long}\"}}]}}"),
             Some("id"),
             "line 1: /l/0/id",
         ),
         (
-            "name.xml",
-            format!("<r><a>1</a><{long}><b/></{long}></r>"),
-            None,
-            "byte 269: `kkk",
+            "id.yaml",
+            format!("a: 1\nl:\n- id: {long}"),
+            Some("id"),
+            "line 3: /l/0/id",
         ),
     ] {
         let file = world.file(name, document);

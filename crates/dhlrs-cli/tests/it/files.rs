@@ -211,7 +211,7 @@ fn a_row_whose_key_is_too_long_is_named_and_the_others_are_there() {
     assert!(done.err.len() < 600, "{done:?}");
     let got = files.server.dhlrs(&files.world, &["get", &target]).ok();
     let got: Json = serde_json::from_str(&got).unwrap();
-    let wanted = serde_json::json!({"a": {"id": "a", "n": "1"}, "b": {"id": "b", "n": "3"}});
+    let wanted = serde_json::json!({"a": {"id": "a", "n": 1}, "b": {"id": "b", "n": 3}});
     assert_eq!(got, wanted);
 }
 
@@ -219,12 +219,12 @@ fn a_row_whose_key_is_too_long_is_named_and_the_others_are_there() {
 fn files_in_other_encodings() {
     let files = Files::new();
     let table = "id;town\r\n1;São João\r\n";
-    let wanted = r#"[{"id":"1","town":"São João"}]"#;
+    let wanted = r#"[{"id":1,"town":"São João"}]"#;
     files.reads("mark.csv", format!("\u{feff}{table}"), &[], wanted);
     files.reads("little.csv", utf16(table, u16::to_le_bytes), &[], wanted);
     files.reads("big.csv", utf16(table, u16::to_be_bytes), &[], wanted);
     let unmarked = &utf16(table, u16::to_le_bytes)[2..];
-    files.reads("unmarked.csv", unmarked, &[], wanted);
+    files.refuses("unmarked.csv", unmarked, &[], &["UTF-16", "--encoding"]);
     let sheet = "id\ttown\r\n1\tSão João\r\n";
     files.reads("sheet.txt", utf16(sheet, u16::to_le_bytes), &[], wanted);
     let latin = latin1(table);
@@ -232,22 +232,18 @@ fn files_in_other_encodings() {
         "latin.csv",
         &latin,
         &[],
-        &[
-            "line 2",
-            "decoded as windows-1252, it reads `1;São João`",
-            "--encoding",
-        ],
+        &["line 2", "not UTF-8", "--encoding"],
     );
     files.reads("latin.csv", &latin, &["--encoding", "windows-1252"], wanted);
 
-    let json = "[{\"id\":\"1\",\"town\":\"São João\"}]";
+    let json = "[{\"id\":1,\"town\":\"São João\"}]";
     files.reads("mark.json", format!("\u{feff}{json}"), &[], wanted);
     files.reads("little.json", utf16(json, u16::to_le_bytes), &[], wanted);
     files.refuses(
         "latin.json",
         latin1(json),
         &[],
-        &["line 1", "São", "--encoding"],
+        &["line 1", "not UTF-8", "--encoding"],
     );
     files.reads(
         "latin.json",
@@ -264,7 +260,12 @@ fn files_in_other_encodings() {
     }
     let declared = format!("<?xml version=\"1.0\" encoding=\"UTF-16\"?>\n{xml}");
     files.reads("c.xml", utf16(&declared, u16::to_be_bytes), &[], wanted);
-    files.refuses("d.xml", latin1(xml), &[], &["line 1", "São", "--encoding"]);
+    files.refuses(
+        "d.xml",
+        latin1(xml),
+        &[],
+        &["line 1", "not UTF-8", "--encoding"],
+    );
     files.reads("d.xml", latin1(xml), &["--encoding", "latin1"], wanted);
     let declared = "<?xml version=\"1.0\" encoding=\"cp850\"?><r/>";
     files.refuses("e.xml", declared, &[], &["cp850", "UTF-8"]);
@@ -306,7 +307,7 @@ fn the_format_is_detected_from_the_name_or_the_first_bytes() {
 #[test]
 fn files_that_were_joined_or_come_from_dos() {
     let files = Files::new();
-    let wanted = r#"[{"id":"a","n":"1"},{"id":"b","n":"2"}]"#;
+    let wanted = r#"[{"id":"a","n":1},{"id":"b","n":2}]"#;
     for (name, content) in [
         ("joined.csv", "id,n\na,1\nid,n\nb,2\n"),
         (
@@ -314,11 +315,6 @@ fn files_that_were_joined_or_come_from_dos() {
             "\u{feff}id;n\r\na;1\r\n\u{feff}id;n\r\nb;2\r\n",
         ),
         ("dos.csv", "id,n\r\na,1\r\nb,2\r\n\u{1a}"),
-        ("dos-cell.csv", "id,n\r\na,1\r\nb,2\u{1a}"),
-        (
-            "marked.jsonl",
-            "\u{feff}{\"id\":\"a\",\"n\":\"1\"}\n\u{feff}{\"id\":\"b\",\"n\":\"2\"}\n\u{1a}",
-        ),
     ] {
         files.reads(name, content, &[], wanted);
     }

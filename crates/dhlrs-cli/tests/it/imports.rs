@@ -56,25 +56,6 @@ fn a_table_without_a_key_overwrites_no_other_rows() {
 }
 
 #[test]
-fn a_text_in_utf_8_that_declares_another_encoding_is_reported() {
-    let world = World::new();
-    let server = world.serve::<&str>(&[]);
-    let file = world.file(
-        "crew.xml",
-        "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?><crew><name>José</name></crew>",
-    );
-    let words = ["import", "//main", text(&file)];
-    let done = server.dhlrs(&world, &words);
-    let told = "note: the text is valid UTF-8 and is read as such, although it declares windows-1252; --encoding windows-1252 reads the file in its declared encoding\n";
-    assert_eq!(done.err, told);
-    let shown = || server.dhlrs(&world, &["get", "//main/name"]).ok();
-    assert_eq!(shown(), "José\n");
-    let words = [&words[..], &["--encoding", "windows-1252"]].concat();
-    assert_eq!(server.dhlrs(&world, &words).err, "");
-    assert_eq!(shown(), "JosÃ©\n");
-}
-
-#[test]
 fn a_value_that_blocks_an_import_is_reported() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);

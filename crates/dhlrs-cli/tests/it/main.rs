@@ -72,6 +72,7 @@ mod roster;
 mod rows;
 mod rule_texts;
 mod rules;
+mod saved_files;
 mod serving;
 mod setup;
 mod slips;

@@ -198,12 +198,12 @@ fn xml_goes_out_and_comes_in() {
         source
     );
 
-    let done = server.dhlrs(&world, &["export", "//main", "--format", "xml"]);
-    assert!(
-        done.err.contains("characters of 1 text") && done.err.contains("--typed"),
-        "{}",
-        done.err
-    );
+    let plain = ["export", "//main", "--format", "xml"];
+    let refused = server.dhlrs(&world, &plain);
+    assert!(refused.fails(2).contains("control characters in `lines`"));
+    server.dhlrs(&world, &["rm", "//main/lines"]).ok();
+    let done = server.dhlrs(&world, &plain);
+    assert!(done.err.contains("--typed"), "{}", done.err);
     let xml = done.ok();
     assert!(xml.contains("<main "), "{xml}");
     assert!(xml.contains("<bytes>AAEC/w==</bytes>"), "{xml}");
@@ -262,7 +262,7 @@ fn an_import_says_how_many_dates_are_kept_as_text() {
 }
 
 #[test]
-fn csv_is_rows_of_text() {
+fn a_code_in_a_table_keeps_its_zeros() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
     let file = world.file(
@@ -295,17 +295,12 @@ fn nodes_that_cannot_be_merged_are_skipped_and_reported() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
     server.dhlrs(&world, &["set", "//main/a", "a scalar"]).ok();
-    let large = "x".repeat(600_000);
-    let file = world.file(
-        "mixed.json",
-        format!("{{\"a\":{{\"b\":1}},\"c\":2,\"large\":\"{large}\",\"d\":{{\"e\":3}}}}"),
-    );
+    let file = world.file("mixed.json", r#"{"a":{"b":1},"c":2,"d":{"e":3}}"#);
     let done = server.dhlrs(&world, &["import", "//main", text(&file)]);
     assert!(
-        done.fails(1).contains("3 bag nodes were skipped"),
+        done.fails(1).contains("2 bag nodes were skipped"),
         "{done:?}"
     );
-    assert!(done.err.contains("large:"), "{done:?}");
     assert_eq!(done.out, "3 nodes imported, revision 2\n");
     assert_eq!(
         server.dhlrs(&world, &["get", "//main/a"]).ok(),
@@ -314,21 +309,24 @@ fn nodes_that_cannot_be_merged_are_skipped_and_reported() {
     assert_eq!(server.dhlrs(&world, &["get", "//main/d.e"]).ok(), "3\n");
     let done = server.dhlrs(&world, &["import", "//main", text(&file), "--json"]);
     let told: serde_json::Value = serde_json::from_str(&done.out).unwrap();
-    assert_eq!((&told["nodes"], &told["skipped"]), (&3.into(), &3.into()));
-    assert_eq!(told["first_skipped"].as_array().unwrap().len(), 2);
+    assert_eq!((&told["nodes"], &told["skipped"]), (&3.into(), &2.into()));
+    assert_eq!(told["first_skipped"].as_array().unwrap().len(), 1);
 }
 
 #[test]
 fn an_import_of_which_nothing_could_be_sent_says_so() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    let large = "x".repeat(600_000);
-    let file = world.file("large.json", format!("{{\"v\":\"{large}\"}}"));
-    let done = server.dhlrs(&world, &["import", "//main/at", text(&file)]);
-    assert!(done.fails(1).contains("1 bag node was skipped"), "{done:?}");
+    let file = world.file("keyless.csv", "id,n\n,1\n");
+    let import = ["import", "//main/at", text(&file), "--key", "id"];
+    let done = server.dhlrs(&world, &import);
+    assert!(
+        done.fails(1).contains("3 bag nodes were skipped"),
+        "{done:?}"
+    );
     assert_eq!(done.out, "0 nodes imported\n");
-    let done = server.dhlrs(&world, &["import", "//main/at", text(&file), "--json"]);
+    let done = server.dhlrs(&world, &[&import[..], &["--json"]].concat());
     let told: serde_json::Value = serde_json::from_str(&done.out).unwrap();
-    assert_eq!((&told["nodes"], &told["skipped"]), (&0.into(), &1.into()));
+    assert_eq!((&told["nodes"], &told["skipped"]), (&0.into(), &3.into()));
     assert!(told.get("revision").is_none(), "{told}");
 }

@@ -1,15 +1,17 @@
 //! Maps each cell of a table row back to the field of the stored record from which it was exported.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
-use dhlrs_bag::document::{Document, ImportForm, ImportMode};
+use dhlrs_bag::document::{Document, ImportForm, ImportMode, ImportRules};
 use dhlrs_bag::formats::{number_from_json, value_to_json};
 use dhlrs_bag::{Attributes, BagNode, Label, List, Row, Text, Value, marks};
 use dhlrs_path::Path;
 
-use super::Importer;
 use super::list::as_exported;
 use super::node::FileNode;
+use super::{Importer, stored_child};
 use crate::error::PlanError;
 
 /// The name of the column of labels.
@@ -21,6 +23,9 @@ pub const VALUE_COLUMN: &str = "value";
 const HASH_DIGITS: usize = 16;
 /// The number of bytes kept from the end of a user's file name.
 const NAME_BYTES_MAX: usize = 100;
+
+/// The number of stored records that determine the type of a column.
+const SAMPLED_RECORDS_MAX: usize = 64;
 
 /// The cells of a row that no stored field has claimed, by their column.
 type Cells<'a> = BTreeMap<&'a str, &'a Row>;
@@ -58,6 +63,70 @@ pub fn exported_file_name(attributes: &Attributes) -> Option<String> {
             .trim_end_matches(['.', '-'])
             .to_owned(),
     )
+}
+
+/// Gives the cells of a table the types that their columns have in the `stored` table.
+pub(super) fn with_column_types<'a>(
+    rows: &'a [Row],
+    stored: Option<BagNode<'_>>,
+    rules: &ImportRules,
+) -> Cow<'a, [Row]> {
+    let (ImportForm::Table { has_decimal_comma }, Some(table)) = (rules.form, stored) else {
+        return rows.into();
+    };
+    let mut typed = Cow::Borrowed(rows);
+    let mut samples = BTreeMap::new();
+    for (at, row) in rows.iter().enumerate() {
+        let Some(value) = &row.value else { continue };
+        let sample = samples
+            .entry(&row.label)
+            .or_insert_with(|| column_sample(table, &row.label).filter(|_| !is_typed(rules, row)));
+        let converted = match (value, sample) {
+            (_, Some(sample)) if discriminant(value) == discriminant(sample) => None,
+            (Value::Decimal(number), Some(Value::Float(_))) if number.scale() > 0 => {
+                number.to_string().parse().ok().map(Value::Float)
+            }
+            (_, Some(sample)) => edited(
+                &cell_text(value, has_decimal_comma),
+                sample,
+                has_decimal_comma,
+            ),
+            (_, None) => None,
+        };
+        if converted
+            .as_ref()
+            .is_some_and(|converted| converted != value)
+        {
+            typed.to_mut()[at].value = converted;
+        }
+    }
+    typed
+}
+
+/// Returns a value of the type that a column has in the first stored records. `None`: it is empty or mixed there.
+fn column_sample(table: BagNode<'_>, column: &str) -> Option<Value> {
+    let field = |record| {
+        stored_child(record, column).or_else(|| column.split('.').try_fold(record, stored_child))
+    };
+    let fields = table.children().take(SAMPLED_RECORDS_MAX).filter_map(field);
+    let values = fields
+        .filter_map(cell_value)
+        .filter(|value| !value.is_null() && value.as_text() != Some(""));
+    let joined = |a: Value, b: Value| match (a, b) {
+        (float @ Value::Float(_), Value::Int(_)) | (Value::Int(_), float @ Value::Float(_)) => {
+            Some(float)
+        }
+        (a, b) => (discriminant(&a) == discriminant(&b)).then_some(a),
+    };
+    values.map(Some).reduce(|a, b| joined(a?, b?))?
+}
+
+/// Whether the caller has set the type of a cell's column.
+fn is_typed(rules: &ImportRules, cell: &Row) -> bool {
+    rules
+        .typed_columns
+        .iter()
+        .any(|name| name.as_str() == cell.label.as_str())
 }
 
 /// The form in which the items of a list are compared. A table has no types, so its rows are compared by their cells.
@@ -195,8 +264,7 @@ impl Importer<'_> {
         Ok(is_named)
     }
 
-    /// Writes a cell, unless it has the exported form of the stored value. An edited number, boolean or list keeps its
-    /// type.
+    /// Writes a cell, unless it has the exported form of the stored value. An edited value keeps its type.
     fn cell(
         &mut self,
         mut row: Row,
@@ -205,18 +273,14 @@ impl Importer<'_> {
         stored: &Value,
     ) -> Result<(), PlanError> {
         let commas = self.has_decimal_comma();
-        let is_typed = self
-            .rules
-            .typed_columns
-            .iter()
-            .any(|name| name.trim() == cell.label.trim());
         row.value = match &cell.value {
-            Some(Value::Text(text)) if !is_typed => {
-                let is_file = exported_file_name(old.attributes()).as_deref() == Some(text);
-                if is_file || text.as_str() == cell_text(stored, commas) {
+            Some(value) if !is_typed(self.rules, cell) => {
+                let text = cell_text(value, commas);
+                let is_file = exported_file_name(old.attributes()).as_ref() == Some(&text);
+                if is_file || text == cell_text(stored, commas) {
                     Some(stored.clone())
                 } else {
-                    edited(text, stored, commas).or_else(|| cell.value.clone())
+                    edited(&text, stored, commas).or_else(|| cell.value.clone())
                 }
             }
             value => value.clone(),
@@ -236,6 +300,9 @@ impl Importer<'_> {
 fn edited(text: &str, stored: &Value, has_decimal_comma: bool) -> Option<Value> {
     let number = text.replace(',', ".");
     let value = match stored {
+        Value::Text(_) => text.into(),
+        _ if text.is_empty() => Value::Null,
+        Value::Timestamp(_) => Value::Timestamp(text.parse().ok()?),
         Value::List(_) => {
             let list = Document::parse(text).ok()?.into_value();
             return list.filter(|list| list.as_list().is_some());

@@ -4,17 +4,19 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Seek, Write};
 
 use dhlrs_bag::formats::CSV_ROW_BYTES_MAX;
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Attributes, Label, Row, Value};
+use dhlrs_bag::{Attributes, Content, Label, Row, Value};
 use dhlrs_document::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name};
+use dhlrs_node::Hit;
 use dhlrs_path::Path;
 
-use super::ExportOptions;
 use super::record::{RECORD_BYTES_MAX, by_places};
+use super::{ExportOptions, OutputFormat};
 use crate::error::{FileError, FileErrorKind};
+use crate::spool::Spool;
 
 /// The column limit of spreadsheets, minus the label column.
 const COLUMNS_MAX: usize = 16_383;
@@ -32,9 +34,10 @@ pub(crate) struct Style {
 }
 
 /// Receives the rows of a bag in pre-order, and writes them as a table.
-pub(super) struct TableWriter<S: Write> {
+#[derive(Debug)]
+pub(super) struct TableWriter {
     style: Style,
-    spool: BufWriter<S>,
+    spool: BufWriter<Spool>,
     /// The index of the column for each path within a record. The empty path is used for children that are values.
     indexes: BTreeMap<Vec<Label>, usize>,
     /// For each column, the number of records whose cell in that column equals the record's label.
@@ -45,6 +48,8 @@ pub(super) struct TableWriter<S: Write> {
     held: Vec<Row>,
     held_bytes: usize,
     record: Option<Record>,
+    /// The text for the first column of the buffered record. `None`: the record's label.
+    name: Option<String>,
     record_bytes: usize,
     records: u64,
     is_numbered: bool,
@@ -55,6 +60,11 @@ pub(super) struct TableWriter<S: Write> {
     is_ascii: bool,
     changes: TableChanges,
 }
+
+/// Writes the records of a query as a table. The first column has their paths.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct QueryTable(TableWriter);
 
 /// The differences between an exported table and its bag.
 #[derive(Debug, Default)]
@@ -80,7 +90,11 @@ impl Style {
     };
 
     pub(super) fn of(options: &ExportOptions) -> Self {
-        let usual = if options.decimal_comma { b';' } else { b',' };
+        let usual = match options.format {
+            OutputFormat::Tsv => b'\t',
+            _ if options.decimal_comma => b';',
+            _ => b',',
+        };
         Self {
             key: options.key.clone(),
             separator: char::from(options.delimiter.unwrap_or(usual)),
@@ -101,10 +115,14 @@ impl Style {
             }
             // A spreadsheet may split at a different separator, and treat the rest of the cell as a
             // formula.
-            let splits = cell.contains([self.separator, ';', '\t', '"', '\r', '\n'])
+            let splits = cell.contains([self.separator, ';', '|', '\t', '"', '\r', '\n'])
+                || cell.starts_with(' ')
+                || cell.ends_with(' ')
                 || cell.contains(',') && !(self.has_decimal_comma && is_number(cell));
-            // Excel mistakes a file that begins with ID for another format.
-            match splits || is_alone && cell.is_empty() || at == 0 && cell.starts_with("ID") {
+            // Excel mistakes a file that begins with ID for another format, and an import one that begins like markup.
+            let misleads =
+                at == 0 && (cell.starts_with("ID") || cell.starts_with(['[', '{', '<', '`']));
+            match splits || is_alone && cell.is_empty() || misleads {
                 true => write!(out, "\"{}\"", cell.replace('"', "\"\""))?,
                 false => out.write_all(cell.as_bytes())?,
             }
@@ -113,17 +131,61 @@ impl Style {
     }
 }
 
-impl<S: Read + Write + Seek> TableWriter<S> {
-    pub(super) fn new(style: Style, spool: S, top: &Attributes) -> Self {
+impl Default for QueryTable {
+    fn default() -> Self {
+        let key = Some("path".to_owned());
+        Self(TableWriter::new(
+            Style {
+                key,
+                ..Style::PLAIN
+            },
+            &Attributes::new(),
+        ))
+    }
+}
+
+#[expect(
+    clippy::missing_errors_doc,
+    reason = "the errors are those of an export"
+)]
+impl QueryTable {
+    pub fn record(&mut self, hit: &Hit) -> Result<(), FileError> {
+        let (value, below) = match &hit.content {
+            Content::Value(value) => (Some(value.clone()), &[][..]),
+            Content::Branch(branch) => (None, branch.rows()),
+        };
+        let attributes = hit.row.attributes.clone();
+        self.0.row(Row {
+            value,
+            attributes,
+            ..Row::bag(0, Label::new("record")?)
+        })?;
+        self.0.name = Some(hit.path.to_string());
+        below.iter().try_for_each(|row| {
+            self.0.row(Row {
+                depth: row.depth + 1,
+                ..row.clone()
+            })
+        })
+    }
+
+    pub fn finish(self, out: &mut impl Write) -> Result<(), FileError> {
+        self.0.finish(out).map(drop)
+    }
+}
+
+impl TableWriter {
+    pub(super) fn new(style: Style, top: &Attributes) -> Self {
         Self {
             style,
-            spool: BufWriter::new(spool),
+            spool: BufWriter::new(Spool::new()),
             indexes: BTreeMap::new(),
             labelled: Vec::new(),
             above: Vec::new(),
             held: Vec::new(),
             held_bytes: 0,
             record: None,
+            name: None,
             record_bytes: 0,
             records: 0,
             is_numbered: true,
@@ -158,14 +220,15 @@ impl<S: Read + Write + Seek> TableWriter<S> {
     }
 
     fn add(&mut self, row: &Row) -> Result<(), FileError> {
-        self.is_ascii &= row.label.is_ascii();
         self.above.truncate(usize::from(row.depth));
         self.above.push(row.label.clone());
         if row.depth == 0 {
             self.is_marked_list &= marks::is_item(&row.label);
             self.is_numbered &= row.label.as_str() == self.records.to_string();
             self.records += 1;
-            self.record = Some((row.label.to_string(), Vec::new()));
+            let name = self.name.take().unwrap_or_else(|| row.label.to_string());
+            self.is_ascii &= name.is_ascii();
+            self.record = Some((name, Vec::new()));
         }
         let Some(value) = &row.value else {
             return Ok(());
@@ -231,7 +294,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         let Some(record) = self.record.take() else {
             return Ok(());
         };
-        self.has_blank_row |= record.1.iter().all(|(_, cell)| cell.trim().is_empty());
+        self.has_blank_row |= record.1.iter().all(|(_, cell)| cell.chars().all(is_blank));
         serde_json::to_writer(&mut self.spool, &record).map_err(io::Error::from)?;
         Ok(self.spool.write_all(b"\n")?)
     }
@@ -279,7 +342,10 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         }
         let has_labels = (self.is_numbered || self.is_marked_list) && !self.has_blank_row
             || self.labelled.contains(&self.records);
-        (!has_labels || names.is_empty()).then(|| free(LABEL_COLUMN, |name| taken.contains(name)))
+        // An import skips a blank header, and refuses a header that seems to be quoted as a whole.
+        let needs_company = names.iter().all(|name| name.chars().all(is_blank))
+            || matches!(names, [only] if only.contains([self.style.separator, ',', ';', '|']));
+        (!has_labels || needs_company).then(|| free(LABEL_COLUMN, |name| taken.contains(name)))
     }
 
     fn too_large(&self, what: &str) -> FileError {
@@ -294,7 +360,7 @@ impl TableChanges {
         let text = cell_text(value, has_decimal_comma);
         match value {
             Value::Float(number) if !number.is_finite() => self.guarded(&text).into_owned(),
-            Value::Text(_) | Value::Bytes(_) => {
+            Value::Text(_) | Value::Bytes(_) | Value::List(_) => {
                 self.pointed +=
                     u64::from(has_decimal_comma && text.contains('.') && is_number(&text));
                 self.guarded(&text).into_owned()
@@ -336,7 +402,6 @@ pub(crate) fn unguarded(text: &str) -> Option<String> {
 /// Splits a text after each separator, and tells whether each part starts like a formula. Leading apostrophes are
 /// ignored, so that a text that has its own gets one more.
 fn formula_parts(text: &str) -> impl Iterator<Item = (&str, bool)> {
-    let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
     let parts = text.split_inclusive([';', ',', '\t', '\r', '\n']);
     parts.enumerate().map(move |(at, part)| {
         let is_formula = if at == 0 {
@@ -350,6 +415,10 @@ fn formula_parts(text: &str) -> impl Iterator<Item = (&str, bool)> {
         };
         (part, is_formula)
     })
+}
+
+fn is_blank(c: char) -> bool {
+    c.is_whitespace() || c.is_control() || c == '\u{feff}'
 }
 
 fn dotted(field: &[Label]) -> String {

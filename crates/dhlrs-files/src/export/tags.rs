@@ -1,8 +1,9 @@
-//! Escapes the stored objects that an import would refuse as invalid type tags, such as `{"$dec":5}`.
+//! Escapes the stored objects that an import would refuse as invalid type tags, such as `{"$dec":5}`. An import
+//! removes the escape.
 
 use std::io;
 
-use dhlrs_bag::formats::typed_value;
+use dhlrs_bag::formats::is_escaped_tag;
 use dhlrs_bag::{Label, Row};
 
 /// Passes on rows in pre-order.
@@ -25,7 +26,7 @@ impl TagEscaper {
             None => self.finish(&mut write)?,
         }
         let is_first = self.depth.replace(row.depth) < Some(row.depth);
-        let is_invalid = |value| typed_value(&row.label, value).is_err();
+        let is_invalid = |value| is_escaped_tag(&row.label, value);
         if is_first && row.value.as_ref().is_some_and(is_invalid) {
             self.held = Some(row);
             return Ok(());

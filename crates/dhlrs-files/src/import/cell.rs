@@ -1,11 +1,15 @@
 //! The typed value of a cell.
 
 use dhlrs_bag::Value;
+use dhlrs_document::cell_text;
 
 use super::column_type::ColumnType;
 
 /// The number of digits that a float represents exactly. A longer number may be an identifier.
 const FLOAT_DIGITS_MAX: usize = 15;
+
+/// The types that a column has by default if its cells print back unchanged, in this order.
+pub(super) const EXACT: [ColumnType; 2] = [ColumnType::Int, ColumnType::Decimal];
 
 /// The types that detection tries, in this order.
 pub(super) const DETECTED: [ColumnType; 4] = [
@@ -38,6 +42,12 @@ impl Numbers {
             _ => cell.to_owned(),
         };
         wanted.parse(&text)
+    }
+
+    /// Whether an export would write the typed value as this cell.
+    pub(super) fn prints_back(self, cell: &str, wanted: ColumnType) -> bool {
+        let value = self.typed(cell, wanted);
+        value.is_some_and(|value| cell_text(&value, self.has_decimal_comma) == cell)
     }
 
     /// Whether a non-empty cell unambiguously has this type. `007`, `+49` and `1234e56` are

@@ -12,6 +12,7 @@ use dhlrs_node::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
 
+use super::lists::empty_shared_lists;
 use super::parts::Parts;
 use super::report::SkippedNodes;
 use super::writing::{Writer, exact_edit};
@@ -37,6 +38,9 @@ pub(super) struct Held {
     pub(super) attributes: Attributes,
     /// The whole content of a file that has neither attributes nor labels of items. `None`: `batches` has the content.
     plain: Option<ImportPart>,
+    /// Whether a file with its own labels may have lists that are bags.
+    pub(super) has_lists: bool,
+    pub(super) is_plain_xml: bool,
     size: Size,
 }
 
@@ -60,6 +64,8 @@ impl Held {
             batches: Vec::new(),
             attributes: Attributes::new(),
             plain: None,
+            has_lists: false,
+            is_plain_xml: false,
             size: Size::default(),
         }
     }
@@ -88,7 +94,7 @@ impl Held {
         let nodes = rows.len() as u64;
         let branch = Branch::from_rows(rows).map_err(unfit)?;
         parts.push(value.unwrap_or(branch.into()), nodes)?;
-        self.plain = parts.finish(true).map(|(part, _)| part);
+        self.plain = parts.finish().map(|(part, _)| part);
         Ok(())
     }
 
@@ -156,11 +162,22 @@ impl Writer<'_> {
         }
         let held = &held;
         let options = self.options;
+        let merges = !options.replace && !options.if_missing;
         let mut attempts = 0;
         loop {
             attempts += 1;
             let (stored, revision) =
-                stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
+                match stored(&self.store, &self.path, options.timeout, &held.top).await {
+                    Err(error)
+                        if error.kind() == FileErrorKind::TooLargeToCompare
+                            && merges
+                            && !options.dry_run
+                            && !held.has_lists =>
+                    {
+                        return self.merge(held).await;
+                    }
+                    read => read?,
+                };
             let wanted = self.wanted(held, &stored)?;
             let difference = self.difference(held, &stored, &wanted.tree)?;
             if difference.changes.is_some() {
@@ -185,7 +202,9 @@ impl Writer<'_> {
                     if detached > 0 {
                         notes.add(FileNote::AttachmentsRemoved(detached));
                     }
-                    self.check_policies(held).await?;
+                    if options.replace {
+                        self.check_policies(held).await?;
+                    }
                 }
                 Err(error)
                     if is_refused(&error, RefusalKind::PreconditionFailed)
@@ -200,6 +219,17 @@ impl Writer<'_> {
             }
             return self.attach(wanted.files).await;
         }
+    }
+
+    /// Merges a file without lists into a bag that is too large to be compared.
+    async fn merge(&mut self, held: &Held) -> Result<(), FileError> {
+        for (content, _) in &held.batches {
+            let written = self
+                .write(exact_edit(self.path.clone(), content.clone()))
+                .await?;
+            self.report.nodes = self.report.nodes.saturating_sub(written.skipped);
+        }
+        self.attributes(held.attributes.clone()).await
     }
 
     /// Asks the store to attach files. It skips and reports those that it lacks.
@@ -241,10 +271,21 @@ impl Writer<'_> {
         let edit = |(content, _): &(Content, u64)| exact_edit(held.top.clone(), content.clone());
         let (path, attributes) = (held.top.clone(), held.attributes.clone());
         let own = (!attributes.is_empty()).then_some(Edit::SetAttributes { path, attributes });
-        let merges = !self.options.replace && !self.options.if_missing;
-        let ground = if merges { stored.clone() } else { Bag::new() };
-        let mut wanted = laid_over(held.batches.iter().map(edit).chain(own), ground)?;
+        let file = || held.batches.iter().map(edit).chain(own.clone());
+        let mut wanted = laid_over(file(), Bag::new())?;
         let old = stored.node(&held.top);
+        if let Some((old, new)) = old.zip(wanted.node(&held.top))
+            && !self.options.replace
+        {
+            let mut emptied = Vec::new();
+            if self.options.if_missing {
+                empty_shared_lists(new, old, held.is_plain_xml, &mut emptied)?;
+                wanted = laid_over(emptied, wanted)?;
+            } else {
+                empty_shared_lists(old, new, held.is_plain_xml, &mut emptied)?;
+                wanted = laid_over(emptied.into_iter().chain(file()), stored.clone())?;
+            }
+        }
         // Most formats cannot express the attributes of the top bag node. In the root of a store, these attributes hold
         // the store's merge policies.
         let is_kept = |name: &str| match name {
@@ -357,8 +398,7 @@ fn laid_over(edits: impl IntoIterator<Item = Edit>, mut bag: Bag) -> Result<Bag,
             if error.kind() != EditErrorKind::ThroughScalar {
                 return unfit(error);
             }
-            let message =
-                "the file has a bag where the store has a value, and an import skips that bag";
+            let message = format!("the file has a bag where the store has a value: {error}");
             FileError::new(FileErrorKind::BagOverValue, message)
         })?;
     }

@@ -3,17 +3,18 @@
 //! The document is converted to JSON, so that lists, keys and labels follow the same rules in all these formats. Each
 //! element keeps its line number, so that errors report the correct line of the file.
 
-use std::io::{Cursor, Read};
+use std::io::Cursor;
 
 use dhlrs_bag::formats::{
     FormatError, FormatErrorKind, Item, PlainJsonReader, bytes_of_base64, text_to_json,
     value_to_json,
 };
 use dhlrs_bag::{List, Value};
+use dhlrs_document::RULES;
 use dhlrs_path::DEPTH_MAX;
 
 /// The maximum size of a file that is read as a whole. It keeps all offsets and line numbers within 32 bits.
-pub(super) const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
+pub(crate) const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The prefix of a JSON string that encodes a value whose type JSON lacks. The next character identifies the type.
 const TYPE_MARK: char = '\0';
@@ -59,21 +60,6 @@ pub(super) struct Document {
     text: String,
     /// The entries of each list and mapping.
     collections: Vec<Box<[Entry]>>,
-}
-
-/// Reads the whole input as a string.
-pub(super) fn whole_text(text: impl Read) -> Result<String, FormatError> {
-    let mut bytes = Vec::new();
-    let read = text
-        .take(DOCUMENT_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut bytes);
-    if read.map_err(FormatError::io)? > DOCUMENT_BYTES_MAX {
-        let detail = format!(
-            "YAML, TOML, .env and .properties files are limited to {DOCUMENT_BYTES_MAX} bytes; JSON and tables have no such limit"
-        );
-        return Err(FormatError::new(FormatErrorKind::TooLarge, detail));
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Builds a parser error for a line counted from 1. The message mentions any nearby no-break space, which is easily
@@ -169,7 +155,9 @@ impl Document {
         top: Element,
         key: Option<String>,
     ) -> Result<impl Iterator<Item = Result<Item, FormatError>>, FormatError> {
-        let reader = PlainJsonReader::new(Cursor::new(self.json(top)?), key).marking_lists();
+        let reader = PlainJsonReader::new(Cursor::new(self.json(top)?), key)
+            .marking_lists()
+            .with_rules(RULES);
         Ok(reader.map(|item| {
             item.map(|item| match item {
                 Item::Row(mut row) => {

@@ -1,10 +1,11 @@
 //! Parses a `.env` file. The format has no specification: this module reads the syntax that Docker Compose and
-//! python-dotenv share, and adds a note where readers differ. It never reads the environment.
+//! python-dotenv share, refuses the references that they expand differently, and adds a note where
+//! their escapes differ. It never reads the environment.
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind as Kind};
 
 use super::document::{DOCUMENT_BYTES_MAX, Document, Element, syntax_error};
-use super::settings::{Assignment, Settings, starts_with_drive, with_line_feeds};
+use super::settings::{Assignment, Settings};
 use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
 /// The maximum bytes that all references of a file may expand to.
@@ -12,13 +13,12 @@ const EXPANDED_BYTES_MAX: usize = DOCUMENT_BYTES_MAX;
 const BLANKS: [char; 2] = [' ', '\t'];
 
 pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Element), FormatError> {
-    let text = with_line_feeds(text);
     let mut reader = Reader {
         settings: Settings::default(),
         expanded_bytes: 0,
         doubts,
     };
-    let (mut rest, mut line) = (text.as_str(), 1);
+    let (mut rest, mut line) = (text, 1);
     while !rest.is_empty() {
         let (first, after) = split_line(rest);
         if is_comment_or_empty(first) {
@@ -26,7 +26,7 @@ pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Element
             continue;
         }
         let invalid =
-            |detail: String| syntax_error(&text, line, format!("not a .env file: {detail}"));
+            |detail: String| syntax_error(text, line, format!("not a .env file: {detail}"));
         let (name, right) =
             split_name(rest).ok_or_else(|| invalid(why_no_setting(first).to_owned()))?;
         let written = Written::split(right)
@@ -169,21 +169,19 @@ impl Reader<'_> {
         rest: &'t str,
         value: &mut String,
     ) -> Result<&'t str, FormatError> {
-        let known = rest.strip_prefix('{').and_then(|inside| {
-            let (name, after) = inside.split_at(inside.find(|c| !is_in_name(c))?);
-            Some((self.settings.get(name)?, after.strip_prefix('}')?))
-        });
-        let Some((earlier, after)) = known else {
-            if rest.starts_with(|c: char| c.is_alphabetic() || matches!(c, '_' | '{' | '(' | '$')) {
-                assignment.doubt(
-                    DoubtKind::Unexpanded,
-                    "has a `$` that is not expanded",
-                    self.doubts,
-                );
-            }
+        if !rest
+            .starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(' | '$'))
+        {
             value.push('$');
             return Ok(rest);
-        };
+        }
+        let (earlier, after) = referred(rest, &self.settings).map_err(|flaw| {
+            let name = shown(assignment.name);
+            let detail = format!(
+                "the value of {name} {flaw}; for a literal `$`, put the value in single quotes"
+            );
+            FormatError::new(Kind::Refused, detail).on_line(assignment.line as u64)
+        })?;
         self.expanded_bytes += earlier.len();
         if self.expanded_bytes > EXPANDED_BYTES_MAX {
             let detail = format!("the references expand to more than {EXPANDED_BYTES_MAX} bytes");
@@ -192,6 +190,42 @@ impl Reader<'_> {
         value.push_str(earlier);
         Ok(after)
     }
+}
+
+/// Returns the value of the reference that follows a `$`, and the text after the reference. The error says what is wrong.
+fn referred<'v, 't: 'v>(
+    rest: &'t str,
+    settings: &'v Settings,
+) -> Result<(&'v str, &'t str), &'static str> {
+    const OTHER_FORM: &str =
+        "has a `$` that programs expand differently: write ${NAME} or ${NAME:-default}";
+    let (inside, after) = rest
+        .strip_prefix('{')
+        .and_then(|rest| rest.split_once('}'))
+        .ok_or(OTHER_FORM)?;
+    let (name, default) = inside
+        .split_once(":-")
+        .map_or((inside, None), |(name, text)| (name, Some(text)));
+    let is_name = name.starts_with(|c: char| !c.is_ascii_digit())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    if !is_name || default.is_some_and(|text| text.contains(['$', '{', '\\'])) {
+        return Err(OTHER_FORM);
+    }
+    match (settings.get(name), default) {
+        // Compose takes the default, and python-dotenv the empty value.
+        (Some(""), Some(default)) if !default.is_empty() => {
+            Err("has a default for a name whose value is empty, which programs expand differently")
+        }
+        (Some(value), _) | (None, Some(value)) => Ok((value, after)),
+        (None, None) => Err(
+            "refers to a name that no earlier line sets, and an import does not read the environment",
+        ),
+    }
+}
+
+/// Whether a value starts like a path of Windows, whose backslashes are rarely meant as escapes.
+fn starts_with_drive(value: &str) -> bool {
+    matches!(value.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic())
 }
 
 /// Returns the name of an assignment, and the text after its `=`. `None`: the first line is not an assignment.
@@ -216,7 +250,7 @@ fn why_no_setting(line: &str) -> &'static str {
     "expected NAME=VALUE, with a name of letters, digits, `_`, `.` and `-`"
 }
 
-fn is_in_name(character: char) -> bool {
+pub(crate) fn is_in_name(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '_' | '.' | '-')
 }
 

@@ -47,24 +47,14 @@ impl From<DocumentForm> for InputFormat {
 
 /// Determines the format from the options, else from the file name, else from the first bytes.
 pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFormat, FormatError> {
-    let name = options
-        .file
-        .as_deref()
-        .and_then(Path::file_name)
-        .unwrap_or_default();
-    let name = name.to_string_lossy().to_ascii_lowercase();
+    let name = lower_name(options.file.as_deref());
     let text = String::from_utf8_lossy(beginning);
     if text.trim_start().starts_with("```") && options.header_line.is_none() {
         let detail = "the file begins with a Markdown code fence; remove both lines with ```";
         return Err(FormatError::new(FormatErrorKind::Refused, detail));
     }
-    let named = match name.rsplit_once('.') {
-        Some((_, "yaml" | "yml")) => Some(InputFormat::Yaml),
-        Some((_, "toml")) => Some(InputFormat::Toml),
-        _ => DocumentForm::of_name(&name).map(InputFormat::from),
-    };
     let table = options.describes_table().then_some(InputFormat::Csv);
-    let form = match options.format.or(named).or(table) {
+    let form = match options.format.or(of_extension(&name)).or(table) {
         Some(form) => form,
         None => match (of_content(&text), of_settings_name(&name)) {
             (Some(InputFormat::Toml), _) if name.ends_with(".ini") => return Err(ini_not_read()),
@@ -81,6 +71,20 @@ pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFor
         InputFormat::Json => DocumentForm::Json.or_lines(beginning).into(),
         form => form,
     })
+}
+
+/// Returns the last part of a path in lower case.
+pub(crate) fn lower_name(file: Option<&Path>) -> String {
+    let name = file.and_then(Path::file_name).unwrap_or_default();
+    name.to_string_lossy().to_ascii_lowercase()
+}
+
+pub(crate) fn of_extension(name: &str) -> Option<InputFormat> {
+    match name.rsplit_once('.') {
+        Some((_, "yaml" | "yml")) => Some(InputFormat::Yaml),
+        Some((_, "toml")) => Some(InputFormat::Toml),
+        _ => DocumentForm::of_name(name).map(InputFormat::from),
+    }
 }
 
 /// The error for assignments that are not valid TOML. Unless the user specified TOML, the message suggests the likely
@@ -109,7 +113,7 @@ pub(super) fn of_other_assignments(
     FormatError::new(FormatErrorKind::Syntax, format!("{cause}; {remedy}"))
 }
 
-fn of_settings_name(name: &str) -> Option<InputFormat> {
+pub(crate) fn of_settings_name(name: &str) -> Option<InputFormat> {
     if name.ends_with(".properties") {
         return Some(InputFormat::Properties);
     }

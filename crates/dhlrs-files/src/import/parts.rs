@@ -25,7 +25,7 @@ struct OpenBag {
 }
 
 impl Parts {
-    pub(super) fn new(form: ImportForm, options: &ImportOptions) -> Self {
+    pub(super) fn new(form: ImportForm, typed_columns: Vec<Text>, options: &ImportOptions) -> Self {
         let mode = if options.replace {
             ImportMode::Replace
         } else if options.if_missing {
@@ -33,13 +33,12 @@ impl Parts {
         } else {
             ImportMode::Merge
         };
-        let typed_columns = options.column_types.iter();
         let mut parts = Self {
             rules: ImportRules {
                 form,
                 mode,
                 key: options.key.as_deref().map(Text::new),
-                typed_columns: typed_columns.map(|(name, _)| Text::new(name)).collect(),
+                typed_columns,
             },
             open: vec![OpenBag::new(false)],
             held: None,
@@ -95,15 +94,9 @@ impl Parts {
         Ok(previous)
     }
 
-    /// Returns the last part. If the file is not complete, each of its bags may have had more children.
-    pub(super) fn finish(&mut self, is_complete: bool) -> Option<(ImportPart, u64)> {
-        let (mut part, nodes) = self.held.take()?;
-        part.unfinished = match self.rules.form {
-            _ if is_complete => 0,
-            ImportForm::Table { .. } => 1,
-            _ => self.open.len() as u16,
-        };
-        Some((part, nodes))
+    /// Returns the last part.
+    pub(super) fn finish(&mut self) -> Option<(ImportPart, u64)> {
+        self.held.take()
     }
 
     /// Counts the children of the bags. Marks the repeated lists, and unmarks the lists whose records have keys.

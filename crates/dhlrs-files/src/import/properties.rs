@@ -1,18 +1,17 @@
-//! Parses a `.properties` file as `java.util.Properties` does. Each rule that surprises authors gets a note.
+//! Parses a `.properties` file as `java.util.Properties` does.
 
 use std::str::Chars;
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind as Kind};
 
-use super::document::{Document, Element, NO_BREAK_SPACE};
-use super::settings::{Assignment, Settings, starts_with_drive, with_line_feeds};
-use crate::note::ambiguities::{DoubtKind, Doubts};
+use super::document::{Document, Element};
+use super::settings::{Assignment, Settings};
+use crate::note::ambiguities::Doubts;
 
 const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 const SEPARATORS: [char; 2] = ['=', ':'];
 
 pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Element), FormatError> {
-    let text = with_line_feeds(text);
     let mut settings = Settings::default();
     let mut lines = (1..).zip(text.lines().map(|line| line.trim_start_matches(BLANKS)));
     while let Some((line, mut part)) = lines.next() {
@@ -46,50 +45,21 @@ fn assign(
         is_end
     };
     let (name, rest) = text.split_at(text.find(ends_name).unwrap_or(text.len()));
-    let assignment = Assignment { name, line };
     let rest = rest.trim_start_matches(BLANKS);
-    let written = rest
+    let value = rest
         .strip_prefix(SEPARATORS)
-        .map(|value| value.trim_start_matches(BLANKS));
-    if written.is_none() {
-        let predicate = "is read as a name, although neither = nor : follows it";
-        assignment.doubt(DoubtKind::NoSeparator, predicate, doubts);
-    }
-    let written = written.unwrap_or(rest);
-    if let Some(predicate) = kept_syntax(name, written) {
-        assignment.doubt(DoubtKind::KeptInValue, predicate, doubts);
-    }
-    let name = unescaped(name, assignment, doubts)?;
-    let value = unescaped(written, assignment, doubts)?;
-    settings.set(Assignment { name: &name, line }, value, doubts);
+        .unwrap_or(rest)
+        .trim_start_matches(BLANKS);
+    let name = unescaped(name, line)?;
+    settings.set(
+        Assignment { name: &name, line },
+        unescaped(value, line)?,
+        doubts,
+    );
     Ok(())
 }
 
-/// Describes the characters of a setting that other formats would leave out.
-fn kept_syntax(name: &str, value: &str) -> Option<&'static str> {
-    let is_quoted = |quote: char| {
-        value
-            .strip_prefix(quote)
-            .is_some_and(|rest| rest.ends_with(quote))
-    };
-    if is_quoted('"') || is_quoted('\'') {
-        Some("keeps the quotes around its value")
-    } else if value.ends_with(BLANKS) && !value.ends_with("\\ ") {
-        Some("keeps the spaces after its value")
-    } else if value.contains(" # ") {
-        Some("keeps the text after # in its value")
-    } else if name.contains([NO_BREAK_SPACE, '\u{feff}']) || value.starts_with(NO_BREAK_SPACE) {
-        Some("keeps a no-break space or a byte order mark")
-    } else {
-        None
-    }
-}
-
-fn unescaped(
-    text: &str,
-    assignment: Assignment<'_>,
-    doubts: &mut Doubts,
-) -> Result<String, FormatError> {
+fn unescaped(text: &str, line: usize) -> Result<String, FormatError> {
     let mut plain = String::with_capacity(text.len());
     let mut characters = text.chars();
     while let Some(character) = characters.next() {
@@ -105,18 +75,10 @@ fn unescaped(
             'f' => '\x0c',
             'u' => code_point(&mut characters).ok_or_else(|| {
                 let detail = "not a .properties file: \\u needs the four hexadecimal digits of a character; write a backslash as \\\\";
-                FormatError::new(Kind::Syntax, detail).on_line(assignment.line as u64)
+                FormatError::new(Kind::Syntax, detail).on_line(line as u64)
             })?,
             other => other,
         };
-        let is_needless = meaning == next && !"\\=:#!\"' \t".contains(next);
-        if is_needless || meaning.is_control() && starts_with_drive(&plain) {
-            assignment.doubt(
-                DoubtKind::Backslash,
-                "loses a backslash, which is read as an escape",
-                doubts,
-            );
-        }
         plain.push(meaning);
     }
     Ok(plain)

@@ -1,6 +1,6 @@
 //! The report of an import.
 
-use dhlrs_bag::formats::{ReadNotes, TextEncoding};
+use dhlrs_bag::formats::ReadNotes;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Revision, WriteOutcome};
 
 use super::displaced::Relabelled;
@@ -44,7 +44,7 @@ impl ImportReport {
     }
 }
 
-/// Bag nodes that were not imported, because they exceed a limit or conflict with stored bag nodes.
+/// Bag nodes that were not imported, because their keys cannot be labels, or they conflict with stored bag nodes.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct SkippedNodes {
@@ -91,8 +91,6 @@ impl Replaced {
 /// The findings from which an import's notes are generated after the file has been read.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// The encoding that the file declares, although it is in UTF-8.
-    pub(super) misdeclared: Option<TextEncoding>,
     pub(super) relabelled: Relabelled,
     pub(super) replaced: Replaced,
     pub(super) doubts: Doubts,
@@ -112,7 +110,6 @@ impl Findings {
                 has_more,
             }),
             self.relabelled.note(),
-            self.misdeclared.map(FileNote::Misdeclared),
         ];
         let doubts = self.doubts.0.into_iter().map(FileNote::Doubt);
         doubts.chain(notes.into_iter().flatten())

@@ -67,13 +67,3 @@ impl Assignment<'_> {
         });
     }
 }
-
-/// Replaces the line breaks of Windows and of classic Mac OS.
-pub(super) fn with_line_feeds(text: &str) -> String {
-    text.replace("\r\n", "\n").replace('\r', "\n")
-}
-
-/// Whether a value starts like a path of Windows, whose backslashes are rarely meant as escapes.
-pub(super) fn starts_with_drive(value: &str) -> bool {
-    matches!(value.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic())
-}

@@ -1,24 +1,20 @@
 //! Splits a reader's output into pieces that a store accepts.
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item};
-use dhlrs_bag::{Branch, BranchError, Label, NODE_BYTES_MAX, Row};
+use dhlrs_bag::{Branch, BranchError};
 use tokio::sync::mpsc;
 
 use super::batch::{Batch, Batcher};
 use super::reading::Piece;
 use super::report::SkippedNodes;
 
-/// Splits rows into batches, and skips rows that no node would accept.
+/// Splits rows into batches.
 pub(super) struct Cutter<'a> {
     to_writer: &'a mpsc::Sender<Piece>,
     // Whether the only attribute is the mark of a list.
     is_plain: bool,
     batcher: Batcher,
     skipped: SkippedNodes,
-    // The labels of the next row's ancestors.
-    above: Vec<Label>,
-    // The depth of a skipped row, while its descendants are being skipped too.
-    leaving_out: Option<u16>,
     // Whether the document contained anything other than attributes.
     has_content: bool,
 }
@@ -27,14 +23,16 @@ pub(super) struct Cutter<'a> {
 struct Gone;
 
 impl<'a> Cutter<'a> {
-    pub(super) fn new(to_writer: &'a mpsc::Sender<Piece>, is_plain: bool) -> Self {
+    /// Sends `first`, the piece that describes the file.
+    pub(super) fn new(to_writer: &'a mpsc::Sender<Piece>, first: Piece) -> Self {
+        let is_plain = matches!(first, Piece::Plain(..));
+        // Ignore a failed send: a writer task that has stopped receiving already has an error to report.
+        let _ = to_writer.blocking_send(first);
         Self {
             to_writer,
             is_plain,
             batcher: Batcher::new(),
             skipped: SkippedNodes::default(),
-            above: Vec::new(),
-            leaving_out: None,
             has_content: false,
         }
     }
@@ -47,7 +45,7 @@ impl<'a> Cutter<'a> {
 
     /// Sends all batches to the writer task, until the end of the document or the first fatal error.
     pub(super) fn cut(
-        mut self,
+        &mut self,
         items: impl Iterator<Item = Result<Item, FormatError>>,
     ) -> Result<(), FormatError> {
         let mut attributes = None;
@@ -67,7 +65,7 @@ impl<'a> Cutter<'a> {
             self.has_content |= !matches!(item, Item::RootAttributes(_));
             let sent = match item {
                 Item::Row(row) => {
-                    let batch = self.row(row)?;
+                    let batch = self.batcher.row(row).map_err(in_the_way)?;
                     self.send(batch.map(Piece::Batch))
                 }
                 Item::Late { labels, row } => {
@@ -111,32 +109,6 @@ impl<'a> Cutter<'a> {
             }
         }
         Ok(())
-    }
-
-    fn row(&mut self, row: Row) -> Result<Option<Batch>, FormatError> {
-        if let Some(depth) = self.leaving_out {
-            if row.depth > depth {
-                self.skipped.nodes += 1;
-                return Ok(None);
-            }
-            self.leaving_out = None;
-        }
-        self.above.truncate(usize::from(row.depth));
-        let bytes = row.encoded_bytes();
-        if !row.fits() {
-            let labels = self.above.iter().chain([&row.label]);
-            let path: Vec<&str> = labels.map(Label::as_str).collect();
-            let why = format!(
-                "{}: {bytes} bytes of label, value and attributes; the limits are {} per value and {NODE_BYTES_MAX} in total",
-                path.join(" / "),
-                dhlrs_bag::VALUE_BYTES_MAX
-            );
-            self.skipped.note(1, std::iter::once(why));
-            self.leaving_out = Some(row.depth);
-            return Ok(None);
-        }
-        self.above.push(row.label.clone());
-        self.batcher.row(row).map_err(in_the_way)
     }
 
     fn send(&self, piece: Option<Piece>) -> Result<(), Gone> {

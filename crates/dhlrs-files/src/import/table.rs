@@ -1,35 +1,26 @@
 //! The rows of a table, with the types of its columns.
 
-use std::collections::VecDeque;
 use std::io::Read;
 
 use dhlrs_bag::formats::{CsvReader, FormatError, FormatErrorKind as Kind, Item};
-use dhlrs_bag::{Label, Row, Value};
+use dhlrs_bag::{Label, Row, Text, Value};
 
 use super::ImportOptions;
-use super::cell::{self, DETECTED, Numbers};
+use super::cell::{self, DETECTED, EXACT, Numbers};
 use super::column_type::ColumnType;
 use super::odd_rows::OddRows;
+use super::outline::Outline;
 use crate::export::table::unguarded;
 use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
-/// The maximum number of cells that type detection samples. [`SAMPLE_BYTES_MAX`] also limits the sample.
-const SAMPLE_CELLS_MAX: usize = 250_000;
-const SAMPLE_BYTES_MAX: usize = 16 * 1024 * 1024;
+const WITH_COMMAS: Numbers = Numbers {
+    has_decimal_comma: true,
+};
 
-/// Yields the items of a table, and records ambiguities.
-pub(super) struct Table<'a, R> {
-    reader: CsvReader<R>,
-    options: &'a ImportOptions,
+/// The columns of a table that has been read once.
+pub(super) struct Table {
+    columns: Vec<Column>,
     numbers: Numbers,
-    doubts: &'a mut Doubts,
-    odd_rows: OddRows,
-    /// `None`: the header has not been read.
-    columns: Option<Vec<Column>>,
-    /// Records that were read to detect types.
-    sample: VecDeque<Result<Record, FormatError>>,
-    /// The remaining rows of the current record.
-    rows: std::vec::IntoIter<Row>,
 }
 
 struct Record {
@@ -40,242 +31,221 @@ struct Record {
 
 struct Column {
     name: Label,
-    wanted: ColumnType,
-    is_detected: bool,
+    choice: Choice,
+    /// The types that all cells so far have. The column gets the first, or is text.
+    types: Vec<ColumnType>,
+    has_cells: bool,
     /// The line and text of the first number whose point may be a thousands separator, as in `1.234`.
     grouped: Option<(u64, String)>,
     /// Whether this column contains a point that cannot be a thousands separator.
     has_fraction: bool,
 }
 
-impl<'a, R: Read> Table<'a, R> {
-    pub(super) fn new(
-        reader: CsvReader<R>,
-        options: &'a ImportOptions,
-        doubts: &'a mut Doubts,
-    ) -> Self {
-        Self {
-            reader,
-            options,
-            numbers: Numbers {
-                has_decimal_comma: options.decimal_comma,
-            },
+/// The source of a column's type.
+enum Choice {
+    /// The caller has set the type.
+    Named,
+    /// The caller has asked for detection.
+    Detected(Misfits),
+    /// The cells must print back unchanged.
+    Exact,
+}
 
-            doubts,
-            odd_rows: OddRows::default(),
-            columns: None,
-            sample: VecDeque::new(),
-            rows: Vec::new().into_iter(),
-        }
-    }
+/// The evidence that a column stays text against its author's intention.
+#[derive(Default)]
+struct Misfits {
+    /// The line and text of the first cell that has no detected type.
+    first: Option<(u64, String)>,
+    /// The number of cells with a detected type.
+    fitting: u64,
+    /// The number of cells without one.
+    others: u64,
+    /// Whether one of the latter is not a numeral with a comma.
+    has_word: bool,
+    /// Whether a cell is not a number with a decimal comma.
+    rules_out_commas: bool,
+}
 
-    fn next_row(&mut self) -> Result<Option<Row>, FormatError> {
-        if self.columns.is_none() {
-            self.read_sample();
-            self.columns = Some(self.columns()?);
-        }
-        if self.rows.len() == 0 {
-            let Some(record) = self.sample.pop_front().or_else(|| self.read()) else {
-                self.finish();
-                return Ok(None);
-            };
-            self.rows = self.typed(record?)?.into_iter();
-        }
-        Ok(self.rows.next())
-    }
-
-    fn read(&mut self) -> Option<Result<Record, FormatError>> {
-        let first = self.reader.next()?;
-        let (line, cells) = (self.reader.line(), self.reader.columns().count());
-        let mut rows = Vec::with_capacity(cells + 1);
-        for item in [first].into_iter().chain(self.reader.by_ref().take(cells)) {
-            match item {
-                Ok(Item::Row(row)) => rows.push(without_guards(row)),
-                Ok(_) => {}
-                Err(cause) => return Some(Err(cause)),
-            }
-        }
-        Some(Ok(Record { line, rows }))
-    }
-
-    /// Reads the header and the first record, or all records that are sampled for type detection.
-    fn read_sample(&mut self) {
-        let (mut cells, mut bytes) = (0, 0);
-        while let Some(record) = self.read() {
-            let ends = record
-                .as_ref()
-                .is_err_and(|cause| cause.skipped_nodes() == 0);
-            let rows = record.as_ref().map_or(&[][..], |record| &record.rows);
-            cells += rows.len().max(1);
-            bytes += rows.iter().map(Row::encoded_bytes).sum::<usize>();
-            self.sample.push_back(record);
-            if ends
-                || !self.options.detects_types
-                || cells >= SAMPLE_CELLS_MAX
-                || bytes >= SAMPLE_BYTES_MAX
-            {
-                break;
-            }
-        }
-    }
-
-    fn columns(&mut self) -> Result<Vec<Column>, FormatError> {
-        let ends = |record: &mut Result<Record, FormatError>| {
-            record
-                .as_ref()
-                .is_err_and(|cause| cause.skipped_nodes() == 0)
+impl Table {
+    /// Validates a table, and finds the types of its columns.
+    pub(super) fn survey(
+        mut reader: CsvReader<impl Read>,
+        options: &ImportOptions,
+        doubts: &mut Doubts,
+    ) -> Result<Self, FormatError> {
+        let numbers = Numbers {
+            has_decimal_comma: options.decimal_comma,
         };
-        if let Some(Err(cause)) = self.sample.pop_back_if(ends) {
+        let (mut outline, mut odd_rows) = (Outline::default(), OddRows::default());
+        let mut next = record(&mut reader);
+        if let Some(Err(cause)) = next.take_if(|first| first.as_ref().is_err_and(is_fatal)) {
             return Err(cause);
         }
-        let names: Vec<Label> = self.reader.columns().cloned().collect();
-        let mut named = vec![None; names.len()];
-        for (name, wanted) in &self.options.column_types {
-            let exact = names.iter().position(|own| own.as_str() == name);
-            let at = exact.or_else(|| names.iter().position(|own| own.trim() == name.trim()));
-            named[at.ok_or_else(|| no_column(name, &names))?] = Some(*wanted);
-        }
-        let mut columns = Vec::new();
-        for (at, (name, named)) in names.into_iter().zip(named).enumerate() {
-            if name.trim() != name.as_str() {
-                self.doubts.add(DoubtKind::ColumnSpaces, || {
-                    format!("the column {} has spaces around its name", shown(&name))
-                });
+        let mut columns = Column::all(reader.columns().cloned().collect(), options)?;
+        while let Some(read) = next {
+            match read {
+                Ok(Record { line, rows }) => {
+                    rows.iter()
+                        .try_for_each(|row| outline.row(row))
+                        .map_err(|cause| cause.on_line(line))?;
+                    let cells = rows.iter().skip(1).map(text);
+                    odd_rows.row(line, cells.clone(), numbers, doubts);
+                    for (column, cell) in columns.iter_mut().zip(cells) {
+                        column.survey(cell, line, numbers)?;
+                    }
+                }
+                Err(cause) if is_fatal(&cause) => return Err(cause),
+                Err(_) => {}
             }
-            let is_detected = named.is_none() && self.options.detects_types;
-            columns.push(Column {
-                wanted: match is_detected {
-                    // As floats, the keys 1.10 and 1.1 would be equal.
-                    true => match self.detect(at, &name) {
-                        ColumnType::Float if self.options.key.as_deref() == Some(name.as_str()) => {
-                            ColumnType::Text
-                        }
-                        detected => detected,
-                    },
-                    false => named.unwrap_or(ColumnType::Text),
-                },
-                name,
-                is_detected,
-                grouped: None,
-                has_fraction: false,
-            });
+            next = record(&mut reader);
         }
-        let detected = columns
-            .iter()
-            .filter(|column| column.is_detected && column.wanted != ColumnType::Text);
-        let detected: Vec<String> = detected
-            .map(|column| format!("{}={}", column.name, column.wanted.name()))
-            .collect();
-        if !detected.is_empty() {
-            self.doubts.add(DoubtKind::DetectedTypes, || {
-                format!("the detected types are {}", detected.join(","))
-            });
-        }
-        Ok(columns)
+        odd_rows.finish(doubts);
+        let table = Self { columns, numbers };
+        table.describe(doubts);
+        Ok(table)
     }
 
-    /// The type shared by all non-empty cells of a column in the sample.
-    fn detect(&mut self, at: usize, name: &str) -> ColumnType {
-        let records = self.sample.iter().flatten();
-        let cells =
-            records.filter_map(|record| Some((record.line, text(record.rows.get(at + 1)?).trim())));
-        let cells: Vec<(u64, &str)> = cells.filter(|(_, cell)| !cell.is_empty()).collect();
-        let numbers = self.numbers;
-        let fits = |numbers: Numbers, wanted| {
-            !cells.is_empty()
-                && cells
-                    .iter()
-                    .all(|(_, cell)| numbers.is_plainly(cell, wanted))
-        };
-        if let Some(wanted) = DETECTED.into_iter().find(|wanted| fits(numbers, *wanted)) {
-            return wanted;
-        }
-        let (fitting, others): (Vec<_>, Vec<_>) = cells.iter().partition(|(_, cell)| {
-            DETECTED
-                .into_iter()
-                .any(|wanted| numbers.is_plainly(cell, wanted))
+    /// Returns the columns whose types take precedence over the stored types.
+    pub(super) fn typed_columns(&self) -> Vec<Text> {
+        let typed = self.columns.iter().filter(|column| match column.choice {
+            Choice::Named => true,
+            Choice::Detected(_) => column.wanted() != ColumnType::Text,
+            Choice::Exact => false,
         });
-        let Some(&&(line, cell)) = others.first() else {
-            return ColumnType::Text;
-        };
-        let message = || {
-            format!(
-                "the column {} stays text because of {} on line {line}",
-                shown(name),
-                shown(cell)
-            )
-        };
-        let with_commas = Numbers {
-            has_decimal_comma: true,
-        };
-        let is_numeral = |(_, cell): &&(u64, &str)| {
-            cell.contains(',') && cell.starts_with(|c: char| c.is_ascii_digit())
-        };
-        if fits(with_commas, ColumnType::Float) {
-            self.doubts.add(DoubtKind::DecimalComma, message);
-        } else if fitting.len() >= others.len()
-            || !fitting.is_empty() && others.iter().all(is_numeral)
-        {
-            self.doubts.add(DoubtKind::MixedColumn, message);
-        }
-        ColumnType::Text
+        typed.map(|column| Text::new(&column.name)).collect()
     }
 
-    fn typed(&mut self, Record { line, mut rows }: Record) -> Result<Vec<Row>, FormatError> {
-        let cells = rows.iter().skip(1).map(text);
-        self.odd_rows.row(line, cells, self.numbers, self.doubts);
-        let columns = self.columns.iter_mut().flatten();
-        for (column, row) in columns.zip(rows.iter_mut().skip(1)) {
-            if column.wanted != ColumnType::Text {
-                let value = column.value(text(row).trim(), line, self.numbers, self.doubts)?;
-                row.value = Some(value);
+    /// Reads the table again, and yields its typed rows.
+    pub(super) fn items(
+        self,
+        mut reader: CsvReader<impl Read>,
+        doubts: &mut Doubts,
+    ) -> impl Iterator<Item = Result<Item, FormatError>> {
+        let mut typed = move |Record { line, mut rows }| {
+            for (column, row) in self.columns.iter().zip(rows.iter_mut().skip(1)) {
+                if column.wanted() != ColumnType::Text {
+                    row.value = Some(column.value(text(row).trim(), line, self.numbers, doubts)?);
+                }
             }
-        }
-        Ok(rows)
+            Ok(rows)
+        };
+        std::iter::from_fn(move || record(&mut reader)).flat_map(move |record| {
+            let (rows, error) = match record.and_then(&mut typed) {
+                Ok(rows) => (rows, None),
+                Err(cause) => (Vec::new(), Some(Err(cause))),
+            };
+            rows.into_iter().map(|row| Ok(Item::Row(row))).chain(error)
+        })
     }
 
-    fn finish(&mut self) {
-        std::mem::take(&mut self.odd_rows).finish(self.doubts);
-        for column in self.columns.iter_mut().flatten() {
-            if let Some((line, cell)) = column.grouped.take().filter(|_| !column.has_fraction) {
-                self.doubts.add(DoubtKind::DecimalPoint, || {
+    /// Notes the types that are ambiguous.
+    fn describe(&self, doubts: &mut Doubts) {
+        let mut detected = Vec::new();
+        for column in &self.columns {
+            let wanted = column.wanted();
+            match &column.choice {
+                Choice::Detected(misfits) if wanted == ColumnType::Text => {
+                    misfits.describe(&column.name, doubts)
+                }
+                Choice::Detected(_) => detected.push(format!("{}={}", column.name, wanted.name())),
+                _ => {}
+            }
+            if let Some((line, cell)) = &column.grouped
+                && !column.has_fraction
+                && matches!(wanted, ColumnType::Float | ColumnType::Decimal)
+            {
+                doubts.add(DoubtKind::DecimalPoint, || {
                     format!(
                         "line {line}: the point in {} is read as a decimal point",
-                        shown(&cell)
+                        shown(cell)
                     )
                 });
             }
         }
-    }
-}
-
-impl<R: Read> Iterator for Table<'_, R> {
-    type Item = Result<Item, FormatError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.next_row().map(|row| row.map(Item::Row)).transpose()
+        if !detected.is_empty() {
+            doubts.add(DoubtKind::DetectedTypes, || {
+                format!("the detected types are {}", detected.join(","))
+            });
+        }
     }
 }
 
 impl Column {
+    fn all(names: Vec<Label>, options: &ImportOptions) -> Result<Vec<Self>, FormatError> {
+        let mut named = vec![None; names.len()];
+        for (name, wanted) in &options.column_types {
+            let exact = names.iter().position(|own| own.as_str() == name);
+            let at = exact.or_else(|| names.iter().position(|own| own.trim() == name.trim()));
+            named[at.ok_or_else(|| no_column(name, &names))?] = Some(*wanted);
+        }
+        let column = |(name, named): (Label, Option<ColumnType>)| {
+            let (choice, mut types) = match named {
+                Some(wanted) => (Choice::Named, vec![wanted]),
+                None if options.detects_types => {
+                    (Choice::Detected(Misfits::default()), DETECTED.to_vec())
+                }
+                None => (Choice::Exact, EXACT.to_vec()),
+            };
+            // As numbers, the keys 1.10 and 1.1 would be equal.
+            if named.is_none() && options.key.as_deref() == Some(name.as_str()) {
+                types.retain(|own| !matches!(own, ColumnType::Float | ColumnType::Decimal));
+            }
+            Self {
+                name: unguarded(&name)
+                    .and_then(|name| Label::new(&name).ok())
+                    .unwrap_or(name),
+                choice,
+                types,
+                has_cells: named.is_some(),
+                grouped: None,
+                has_fraction: false,
+            }
+        };
+        Ok(names.into_iter().zip(named).map(column).collect())
+    }
+
+    fn wanted(&self) -> ColumnType {
+        let first = self.types.first().filter(|_| self.has_cells);
+        first.copied().unwrap_or(ColumnType::Text)
+    }
+
+    fn survey(&mut self, written: &str, line: u64, numbers: Numbers) -> Result<(), FormatError> {
+        let cell = written.trim();
+        match &mut self.choice {
+            Choice::Exact if !written.is_empty() => {
+                self.types.retain(|own| numbers.prints_back(written, *own))
+            }
+            _ if cell.is_empty() => return Ok(()),
+            Choice::Detected(misfits) => {
+                misfits.add(cell, line, numbers);
+                self.types.retain(|own| numbers.is_plainly(cell, *own));
+            }
+            _ => drop(self.value(cell, line, numbers, &mut Doubts::default())?),
+        }
+        self.has_cells = true;
+        if !cell.contains('.') {
+            return Ok(());
+        }
+        if numbers.may_be_grouped(cell) {
+            self.grouped.get_or_insert_with(|| (line, cell.to_owned()));
+        } else {
+            self.has_fraction = true;
+        }
+        Ok(())
+    }
+
     fn value(
-        &mut self,
+        &self,
         cell: &str,
         line: u64,
         numbers: Numbers,
         doubts: &mut Doubts,
     ) -> Result<Value, FormatError> {
+        let wanted = self.wanted();
         if cell.is_empty() {
             return Ok(Value::Null);
         }
-        if matches!(self.wanted, ColumnType::Float | ColumnType::Decimal) && cell.contains('.') {
-            match numbers.may_be_grouped(cell) {
-                true => _ = self.grouped.get_or_insert_with(|| (line, cell.to_owned())),
-                false => self.has_fraction = true,
-            }
-        }
-        let fits = !self.is_detected || numbers.is_plainly(cell, self.wanted);
-        if let Some(value) = numbers.typed(cell, self.wanted).filter(|_| fits) {
+        if let Some(value) = numbers.typed(cell, wanted) {
             let is_number = matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_));
             if is_number && numbers.has_decimal_comma && cell.contains('.') && !cell.contains(',') {
                 doubts.add(DoubtKind::ThousandsPoint, || {
@@ -284,7 +254,7 @@ impl Column {
             }
             return Ok(value);
         }
-        if self.wanted == ColumnType::Timestamp
+        if wanted == ColumnType::Timestamp
             && let Some(value) = cell::in_utc(cell)
         {
             doubts.add(DoubtKind::TimeZone, || {
@@ -295,17 +265,59 @@ impl Column {
             });
             return Ok(value);
         }
-        let cause = match self.is_detected {
-            true => format!(
-                "the type was detected from the first rows; specify another type with --types auto,{}=TYPE",
-                self.name
-            ),
-            false => cell::cause(cell, self.wanted, numbers).to_owned(),
-        };
-        let (cell, name, wanted) = (shown(cell), shown(&self.name), self.wanted.name());
+        let cause = cell::cause(cell, wanted, numbers);
+        let (cell, name, wanted) = (shown(cell), shown(&self.name), wanted.name());
         let detail = format!("{cell} in the column {name} is not of type {wanted}: {cause}");
         Err(FormatError::new(Kind::BadValue, detail).on_line(line))
     }
+}
+
+impl Misfits {
+    fn add(&mut self, cell: &str, line: u64, numbers: Numbers) {
+        self.rules_out_commas =
+            self.rules_out_commas || !WITH_COMMAS.is_plainly(cell, ColumnType::Float);
+        if DETECTED
+            .into_iter()
+            .any(|own| numbers.is_plainly(cell, own))
+        {
+            self.fitting += 1;
+            return;
+        }
+        self.others += 1;
+        self.has_word |= !(cell.contains(',') && cell.starts_with(|c: char| c.is_ascii_digit()));
+        self.first.get_or_insert_with(|| (line, cell.to_owned()));
+    }
+
+    fn describe(&self, name: &str, doubts: &mut Doubts) {
+        let Some((line, cell)) = &self.first else {
+            return;
+        };
+        let (name, cell) = (shown(name), shown(cell));
+        let message = || format!("the column {name} stays text because of {cell} on line {line}");
+        if !self.rules_out_commas {
+            doubts.add(DoubtKind::DecimalComma, message);
+        } else if self.fitting >= self.others || self.fitting > 0 && !self.has_word {
+            doubts.add(DoubtKind::MixedColumn, message);
+        }
+    }
+}
+
+fn record(reader: &mut CsvReader<impl Read>) -> Option<Result<Record, FormatError>> {
+    let first = reader.next()?;
+    let (line, cells) = (reader.line(), reader.columns().count());
+    let mut rows = Vec::with_capacity(cells + 1);
+    for item in [first].into_iter().chain(reader.by_ref().take(cells)) {
+        match item {
+            Ok(Item::Row(row)) => rows.push(without_guards(row)),
+            Ok(_) => {}
+            Err(cause) => return Some(Err(cause)),
+        }
+    }
+    Some(Ok(Record { line, rows }))
+}
+
+fn is_fatal(cause: &FormatError) -> bool {
+    cause.skipped_nodes() == 0
 }
 
 /// Removes the apostrophes that an export puts before formulas, from a key, a column name or a cell.

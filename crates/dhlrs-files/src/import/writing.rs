@@ -1,11 +1,10 @@
 //! Writes a file as batches that are merged, one after the other.
 
-use std::io::{self, Read};
 use std::sync::Arc;
 
 use dhlrs_bag::document::{Action, ImportPart};
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Attributes, Content, Edit, GuardedEdit};
+use dhlrs_bag::{Attributes, BRANCH_NODES_MAX, Content, Edit, GuardedEdit};
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, RefusalKind, View, WriteOutcome};
@@ -13,7 +12,7 @@ use tokio::sync::mpsc;
 
 use super::comparison::Held;
 use super::parts::Parts;
-use super::reading::{Piece, read};
+use super::reading::{FileReader, Input, Piece};
 use super::report::{Findings, ImportReport};
 use super::{Import, ImportOptions};
 use crate::error::{FileError, FileErrorKind};
@@ -21,15 +20,11 @@ use crate::expiry::ExpiryReader;
 use crate::export::root_name;
 use crate::note::ambiguities::Doubts;
 use crate::note::counted;
-use crate::progress::Progress;
 
 /// The maximum number of batches that are read ahead of the batch being written.
 const BATCHES_AHEAD_MAX: usize = 2;
 
-pub(super) async fn import(
-    import: Import,
-    input: Box<dyn Read + Send>,
-) -> Result<ImportReport, FileError> {
+pub(super) async fn import(import: Import, input: Input) -> Result<ImportReport, FileError> {
     let Import {
         store,
         path,
@@ -38,13 +33,13 @@ pub(super) async fn import(
         mut notes,
     } = import;
     let address = store.address().clone().at(path?);
-    let path = in_labels(&store, address.path(), &options).await?;
-    let input = CountingReader { input, progress };
+    let (path, is_occupied) = in_labels(&store, address.path(), &options).await?;
     let options = Arc::new(options);
     let compares = options.replace || options.if_missing || options.dry_run;
     let mut writer = Writer {
         options: &options,
         held: compares.then(|| Held::new(&path)),
+        is_occupied,
         path,
         store,
         report: ImportReport::default(),
@@ -62,7 +57,13 @@ pub(super) async fn import(
         let options = Arc::clone(&options);
         move || {
             let mut doubts = Doubts::default();
-            let read = read(&options, input, &to_writer, &root_name, &mut doubts);
+            let reader = FileReader {
+                options: &options,
+                to_writer: &to_writer,
+                root_name: &root_name,
+                doubts: &mut doubts,
+            };
+            let read = reader.read(input, progress);
             // Ignore a failed send: a writer task that has stopped receiving already has an error to report.
             let _ = to_writer.blocking_send(Piece::Doubts(doubts));
             read
@@ -78,14 +79,18 @@ pub(super) async fn import(
     // Dropping the receiver stops the reader.
     drop(pieces);
     let read = reader.await;
-    if written.is_ok() {
-        written = writer.finish(matches!(read, Ok(Ok(())))).await;
+    if written.is_ok()
+        && matches!(read, Ok(Ok(())))
+        && let Some((part, nodes)) = writer.parts.as_mut().and_then(Parts::finish)
+    {
+        written = writer.part(part, nodes).await;
     }
     for note in std::mem::take(&mut writer.findings).into_notes() {
         notes.add(note);
     }
+    let is_held = writer.held.is_some();
     let before = |error: FileError, nodes: u64| match nodes {
-        _ if nodes == 0 || compares => error,
+        _ if nodes == 0 || is_held => error,
         _ => error.at(format_args!(
             "after {} had been imported",
             counted(nodes, "node")
@@ -123,11 +128,12 @@ pub(super) async fn import(
 }
 
 /// Resolves the positions in the path, because the labels of the writes are literal. A missing list item is refused.
+/// Also returns whether a bag with children, or a list, is stored there.
 async fn in_labels(
     store: &StoreHandle,
     path: &Path<'static>,
     options: &ImportOptions,
-) -> Result<Path<'static>, FileError> {
+) -> Result<(Path<'static>, bool), FileError> {
     for depth in (0..=path.depth())
         .rev()
         .take_while(|_| path.query().is_none())
@@ -146,15 +152,22 @@ async fn in_labels(
                 dhlrs_node::Error::from(Refusal::new(RefusalKind::BadPosition, message)).into(),
             );
         }
-        return Ok(Path::parse(&row.name)?.join(&missing)?);
+        let has_items =
+            row.children > 0 || row.value.is_some_and(|value| value.as_list().is_some());
+        return Ok((
+            Path::parse(&row.name)?.join(&missing)?,
+            has_items && missing.is_root(),
+        ));
     }
-    Ok(path.clone())
+    Ok((path.clone(), false))
 }
 
 pub(super) struct Writer<'a> {
     pub(super) options: &'a ImportOptions,
     /// The buffered content of the file. `None`: each piece is written at once.
     held: Option<Held>,
+    /// Whether the target had children or items when the import began.
+    is_occupied: bool,
     pub(super) store: StoreHandle,
     pub(super) path: Path<'static>,
     pub(super) report: ImportReport,
@@ -167,7 +180,21 @@ pub(super) struct Writer<'a> {
 impl Writer<'_> {
     async fn piece(&mut self, piece: Piece) -> Result<(), FileError> {
         match piece {
-            Piece::Form(form) => self.parts = Some(Parts::new(form, self.options)),
+            Piece::Plain(form, columns) => {
+                self.parts = Some(Parts::new(form, columns, self.options))
+            }
+            Piece::Labelled {
+                outline,
+                is_plain_xml,
+            } => {
+                // Only a comparison finds the stored lists that the file replaces.
+                if self.is_occupied && (outline.has_lists || outline.nodes <= BRANCH_NODES_MAX) {
+                    self.held.get_or_insert_with(|| Held::new(&self.path));
+                }
+                if let Some(held) = &mut self.held {
+                    (held.has_lists, held.is_plain_xml) = (outline.has_lists, is_plain_xml);
+                }
+            }
             Piece::List => self.parts.iter_mut().for_each(Parts::begin_list),
             Piece::Batch(batch) => {
                 let batch = self.expiry.batch(&self.path, batch)?;
@@ -187,7 +214,6 @@ impl Writer<'_> {
             }
             Piece::Skipped(skipped) => self.report.skipped.add(skipped),
             Piece::Notes(notes) => self.report.xml = notes,
-            Piece::Misdeclared(encoding) => self.findings.misdeclared = Some(encoding),
             Piece::Doubts(doubts) => self.findings.doubts = doubts,
         }
         if self.held.is_none() {
@@ -208,18 +234,6 @@ impl Writer<'_> {
             return Ok(());
         };
         match parts.push(content, nodes)? {
-            Some((part, nodes)) => self.part(part, nodes).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Writes the last part. If the file is not complete, its open lists keep their remaining stored items.
-    async fn finish(&mut self, is_complete: bool) -> Result<(), FileError> {
-        match self
-            .parts
-            .as_mut()
-            .and_then(|parts| parts.finish(is_complete))
-        {
             Some((part, nodes)) => self.part(part, nodes).await,
             None => Ok(()),
         }
@@ -247,7 +261,7 @@ impl Writer<'_> {
         }
     }
 
-    async fn attributes(&mut self, attributes: Attributes) -> Result<(), FileError> {
+    pub(super) async fn attributes(&mut self, attributes: Attributes) -> Result<(), FileError> {
         if let Some(held) = &mut self.held {
             held.attributes.merge(&attributes);
         } else if !attributes.is_empty() {
@@ -257,7 +271,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn write(&mut self, edit: Edit) -> Result<WriteOutcome, FileError> {
+    pub(super) async fn write(&mut self, edit: Edit) -> Result<WriteOutcome, FileError> {
         self.send(self.store.batch(vec![edit.into()]).literal())
             .await
     }
@@ -296,18 +310,5 @@ pub(super) fn exact_edit(path: Path<'static>, content: Content) -> Edit {
     match content {
         Content::Branch(branch) => Edit::Merge { path, branch },
         value => Edit::set(path, value),
-    }
-}
-
-struct CountingReader {
-    input: Box<dyn Read + Send>,
-    progress: Progress,
-}
-
-impl Read for CountingReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = self.input.read(buffer)?;
-        self.progress.advance(bytes as u64);
-        Ok(bytes)
     }
 }

@@ -8,7 +8,7 @@ use dhlrs_path::DEPTH_MAX;
 use granit_parser::{Event, Parser, ScalarStyle, Tag};
 
 use super::document::{Document, Element, Entry, NO_BREAK_SPACE, syntax_error, too_deep};
-use super::{yaml_controls, yaml_scalar};
+use super::yaml_scalar;
 use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
 /// The maximum bytes that all aliases of a file may expand to. The size of an element is the length of its text plus
@@ -34,16 +34,14 @@ pub(super) fn read(
         let line = before.matches('\n').count() + 1;
         return Err(refused(line, "not YAML: a NUL character".to_owned()));
     }
-    let hidden = yaml_controls::hidden(text);
     let mut reader = Reader {
         keeps_tags,
-        has_hidden_controls: hidden.is_some(),
         ..Reader::default()
     };
     // An alias may refer to an anchor of an earlier document, which the parser has forgotten.
     let options =
         granit_parser::options! { emit_anchor_events: true, emit_unresolved_aliases: true };
-    for event in Parser::new_from_str_with_options(hidden.as_deref().unwrap_or(text), options) {
+    for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event.map_err(|cause| {
             syntax_error(
                 text,
@@ -86,7 +84,6 @@ struct Reader {
     anchors: BTreeMap<usize, Complete>,
     /// The id of the latest anchor with each name.
     anchor_ids: BTreeMap<Box<str>, usize>,
-    has_hidden_controls: bool,
     aliased_bytes: usize,
     merged_entries: usize,
     keeps_tags: bool,
@@ -143,9 +140,6 @@ impl Reader {
                 // The parser spells an omitted key or value as `~`.
                 if matches!(style, ScalarStyle::Plain { implicit: true, .. }) {
                     text = "".into();
-                }
-                if self.has_hidden_controls {
-                    text = yaml_controls::restored(&text).into();
                 }
                 let kept = tag.take_if(|tag| self.keeps(tag));
                 if let Some(tag) = &kept {

@@ -23,8 +23,6 @@ pub enum DoubtKind {
     UnitsRow,
     /// A row of a table looks like sums.
     SumRow,
-    /// The name of a column has spaces around it.
-    ColumnSpaces,
     /// Types were detected for some columns.
     DetectedTypes,
     /// A column was kept as text, because a few of its cells do not match the type of the other cells.
@@ -53,14 +51,10 @@ pub enum DoubtKind {
     TitleLines,
     /// A name of a `.env` or `.properties` file has several values, and the last one was kept.
     RepeatedName,
-    /// A value of a `.env` file has a `$` that was kept, and that other readers may expand.
-    Unexpanded,
-    /// A backslash of a `.env` or `.properties` file may be meant differently.
+    /// A backslash of a `.env` file may be meant differently.
     Backslash,
-    /// A setting of a `.env` or `.properties` file includes quotes, spaces or a comment.
+    /// A value of a `.env` file keeps its typographic quotes or backticks.
     KeptInValue,
-    /// A line of a `.properties` file has neither `=` nor `:` after its name.
-    NoSeparator,
 }
 
 /// The first occurrence of each kind, and the number of further occurrences.

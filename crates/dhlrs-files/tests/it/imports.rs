@@ -2,6 +2,7 @@
 
 use std::{fs, io::Cursor, sync::mpsc};
 
+use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_bag::formats::{FormatErrorKind, content_from_json};
 use dhlrs_files::{
     ColumnType, DoubtKind, Export, FileErrorKind, FileNote, Import, OutputFormat,
@@ -9,6 +10,7 @@ use dhlrs_files::{
 };
 use dhlrs_wire::RefusalKind;
 
+use crate::lists::{read, text};
 use crate::{imported, start};
 
 #[tokio::test]
@@ -39,24 +41,20 @@ async fn a_replacement_of_a_changed_branch_returns_the_refusal() {
 }
 
 #[tokio::test]
-async fn the_callbacks_get_progress_and_notes_although_the_import_fails() {
+async fn the_callbacks_get_progress_and_notes() {
     let (dir, _node, store) = start().await;
     let file = dir.path().join("wells.csv");
-    fs::write(&file, "id ,level\nw1,deep\n").unwrap();
+    fs::write(&file, "id,level\nw1,1.250\n").unwrap();
     let (to_steps, steps) = mpsc::sync_channel(64);
     let (to_notes, notes) = mpsc::sync_channel(64);
     let import = Import::new(&store, "wells")
         .column_type("level", ColumnType::Float)
         .progress(move |bytes, total| to_steps.send((bytes, total)).unwrap())
         .on_note(move |note| to_notes.send(note.clone()).unwrap());
-    let error = import.read_file(file).await.unwrap_err();
-    assert_eq!(
-        error.kind(),
-        FileErrorKind::Format(FormatErrorKind::BadValue)
-    );
+    import.read_file(file).await.unwrap();
     assert_eq!(steps.try_iter().last(), Some((18, Some(18))));
     let note = notes.try_recv().unwrap();
-    assert!(matches!(note, FileNote::Doubt(doubt) if doubt.kind == DoubtKind::ColumnSpaces));
+    assert!(matches!(note, FileNote::Doubt(doubt) if doubt.kind == DoubtKind::DecimalPoint));
 }
 
 #[tokio::test]
@@ -96,16 +94,52 @@ async fn a_malformed_type_tag_is_refused_unless_it_has_a_sibling() {
 #[tokio::test]
 async fn a_stored_object_that_looks_like_a_malformed_tag_is_exported_and_imported() {
     let (_dir, _node, store) = start().await;
-    for path in ["old.a.$dec", "old.b.$dec", "old.b.n", "old.c.$dt"] {
+    for path in [
+        "old.a.$dec",
+        "old.b.$dec",
+        "old.b.n",
+        "old.c.$dt",
+        "old.d.$$dec",
+    ] {
         store.set(path, 5).await.unwrap();
     }
-    let mut json = Vec::new();
-    Export::new(&store, "old").write(&mut json).await.unwrap();
-    let (copy, _) = imported("old.json", str::from_utf8(&json).unwrap())
-        .await
-        .unwrap();
-    assert_eq!(
-        copy,
-        r#"{"a":{"$$dec":5},"b":{"$dec":5,"n":5},"c":{"$$dt":5}}"#
-    );
+    let json = text(&store, "old", OutputFormat::Json).await;
+    let typed = text(&store, "old", OutputFormat::TypedJson).await;
+    for path in ["old", "copy"] {
+        read(Import::new(&store, path), &json).await;
+        assert_eq!(text(&store, path, OutputFormat::TypedJson).await, typed);
+    }
+}
+
+#[tokio::test]
+async fn a_file_with_a_field_that_is_too_large_changes_nothing() {
+    let (_dir, _node, store) = start().await;
+    let (fits, large) = ("x".repeat(200_000), "x".repeat(VALUE_BYTES_MAX + 1));
+    let cells = [&fits, &fits, &fits, &fits, &large];
+    let records = |record: fn(&String) -> String| cells.map(record).concat();
+    for (name, file) in [
+        (
+            "a.jsonl",
+            records(|cell| format!("{{\"id\":1,\"v\":\"{cell}\"}}\n")),
+        ),
+        (
+            "a.csv",
+            format!("id,v\n{}", records(|cell| format!("1,{cell}\n"))),
+        ),
+        (
+            "a.xml",
+            format!(
+                "<a>{}</a>",
+                records(|cell| format!("<r><id/><v>{cell}</v></r>"))
+            ),
+        ),
+    ] {
+        let import = Import::new(&store, "t").file_name(name);
+        let error = import.read(Cursor::new(file)).await.unwrap_err();
+        assert_eq!(
+            error.kind(),
+            FileErrorKind::Format(FormatErrorKind::TooLarge)
+        );
+        assert!(store.get("t").await.unwrap().is_none(), "{name}");
+    }
 }

@@ -4,10 +4,13 @@
 
 mod backups;
 mod batches;
+mod columns;
 mod expiry;
 mod imports;
+mod labelled;
 mod lists;
 mod matching;
+mod round_trips;
 mod settings;
 mod tables;
 #[cfg(feature = "yaml")]

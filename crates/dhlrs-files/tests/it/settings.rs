@@ -27,6 +27,7 @@ async fn an_env_file_has_quotes_comments_and_references() {
         ("a=b#c # why", "a=b#c"),
         (" # none", ""),
         ("#fff", "#fff"),
+        ("${HOST:-db}:${PORT:-80}${NONE:-}", "mq:80"),
         ("  007 ", "007"),
         (r"C:\new", r"C:\new"),
         (r"'${HOST} \n it\'s' # why", r"${HOST} \n it's"),
@@ -58,10 +59,6 @@ async fn a_file_with_env_in_its_name_and_upper_case_names_is_an_env_file() {
 #[tokio::test]
 async fn an_env_value_that_readers_take_differently_gets_a_note() {
     for (text, value, note) in [
-        ("V=${PATH}", "${PATH}", DoubtKind::Unexpanded),
-        ("V=1\nV=pa$V", "pa$V", DoubtKind::Unexpanded),
-        ("V=${W:-1}", "${W:-1}", DoubtKind::Unexpanded),
-        ("V=$(date)", "$(date)", DoubtKind::Unexpanded),
         (r#"V="C:\temp""#, "C:\temp", DoubtKind::Backslash),
         (r#"V="\d+""#, r"\d+", DoubtKind::Backslash),
         (r"V='a\\b'", r"a\\b", DoubtKind::Backslash),
@@ -103,17 +100,26 @@ async fn a_properties_file_has_continuations_escapes_and_flat_names() {
 }
 
 #[tokio::test]
-async fn a_property_that_surprises_its_author_gets_a_note() {
-    for (text, value, note) in [
-        ("v=\"a\"", "\"a\"", DoubtKind::KeptInValue),
-        ("v=a ", "a ", DoubtKind::KeptInValue),
-        ("v=a # why", "a # why", DoubtKind::KeptInValue),
-        (r"v=D:\logs", "D:logs", DoubtKind::Backslash),
-        (r"v=D:\tmp", "D:\tmp", DoubtKind::Backslash),
-        ("v w=1", "w=1", DoubtKind::NoSeparator),
-        ("v=1\nv=2", "2", DoubtKind::RepeatedName),
+async fn a_reference_that_programs_expand_differently_is_refused() {
+    for value in [
+        "${PATH}",
+        "hunter2$A",
+        "$$",
+        "$(date)",
+        "${A-1}",
+        "${A:?no}",
+        "${B:-${A}}",
+        "${E:-1}",
+        "${A",
     ] {
-        reads("a.properties", text, json!({"v": value}), &[note]).await;
+        let text = format!("A=1\nE=\nV={value}");
+        refuses(
+            ".env",
+            &text,
+            FormatErrorKind::Refused,
+            "line 3: the value of `V`",
+        )
+        .await;
     }
 }
 

@@ -119,7 +119,7 @@ async fn title_lines_are_left_out_only_above_an_unambiguous_header() {
         );
         assert_eq!(
             shown(&store, "t").await,
-            json!([{"id": "w1", "place": "Sul", "depth": "8"}])
+            json!([{"id": "w1", "place": "Sul", "depth": 8}])
         );
     }
     for table in [

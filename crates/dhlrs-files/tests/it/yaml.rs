@@ -62,10 +62,9 @@ async fn an_alias_may_refer_to_an_earlier_document() {
 }
 
 #[tokio::test]
-async fn control_characters_are_kept() {
-    let text = "\u{1b}[1m\u{7f}\u{85}\u{9d}\u{ffff}";
-    let (json, _) = imported("a.yaml", &format!("# {text}\nv: '{text}'\n"))
+async fn a_control_character_is_refused_with_its_line() {
+    let error = imported("a.yaml", "a: 1\nv: \u{1b}[1m\n")
         .await
-        .unwrap();
-    assert_eq!(json, serde_json::json!({ "v": text }).to_string());
+        .unwrap_err();
+    assert!(error.to_string().contains("line 2"), "{error}");
 }

@@ -1,4 +1,4 @@
-//! Validates CSV quoting, and tracks the line on which each row begins.
+//! Validates CSV quoting, removes the spaces that pad cells, and tracks the line on which each row begins.
 
 use std::{
     collections::VecDeque,
@@ -14,7 +14,17 @@ use crate::formats::fuse::Fuse;
 pub(super) struct Quoted<R> {
     input: Fuse<R>,
     separator: u8,
+    /// The bytes that have been scanned, but not passed on yet.
+    scanned: VecDeque<u8>,
     at: At,
+    /// Whether the header has ended.
+    is_below_header: bool,
+    /// Whether a row has had content.
+    has_content: bool,
+    /// Whether the header has spaces beside a separator.
+    is_padded: bool,
+    /// The number of spaces that are held back, until the next byte shows whether they are inside a cell.
+    spaces: usize,
     line: u64,
     is_behind_return: bool,
     is_behind_backslash: bool,
@@ -53,7 +63,12 @@ impl<R> Quoted<R> {
                 left: CSV_ROW_BYTES_MAX,
             },
             separator,
+            scanned: VecDeque::new(),
             at: At::RowBegin,
+            is_below_header: false,
+            has_content: false,
+            is_padded: false,
+            spaces: 0,
             line,
             is_behind_return: false,
             is_behind_backslash: false,
@@ -80,6 +95,30 @@ impl<R> Quoted<R> {
 
     pub(super) fn mistake(&self) -> Option<(u64, &'static str)> {
         self.mistake
+    }
+
+    /// Passes a byte on, unless it is padding.
+    fn scan(&mut self, byte: u8) -> Result<(), (u64, &'static str)> {
+        if self.is_padded || !self.is_below_header {
+            if byte == b' ' && byte != self.separator && self.at != At::InQuotes {
+                self.spaces += 1;
+                return Ok(());
+            }
+            let spaces = std::mem::take(&mut self.spaces);
+            let is_end = matches!(byte, b'\r' | b'\n');
+            let is_content = !is_end && byte != self.separator;
+            if is_content && matches!(self.at, At::Bare | At::BehindQuote) {
+                (0..spaces).try_for_each(|_| self.pass(b' '))?;
+                self.scanned.extend(std::iter::repeat_n(b' ', spaces));
+            } else {
+                self.is_padded |= spaces > 0 && self.has_content && !is_end;
+            }
+            self.has_content |= is_content;
+            self.is_below_header |= self.has_content && is_end && self.at != At::InQuotes;
+        }
+        self.pass(byte)?;
+        self.scanned.push_back(byte);
+        Ok(())
     }
 
     #[inline]
@@ -140,23 +179,22 @@ impl<R> Quoted<R> {
 
 impl<R: Read> Read for Quoted<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.mistake.is_some() {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        let read = self.input.read(buffer)?;
-        for (passed, byte) in buffer.iter().take(read).enumerate() {
-            self.mistake = self.pass(*byte).err();
-            match (&self.mistake, passed) {
-                (None, _) => {}
-                (Some(_), 0) => return Err(io::ErrorKind::InvalidData.into()),
-                // Pass on the bytes before the error, so that the earlier rows can still be read.
-                (Some(_), passed) => return Ok(passed),
+        // The bytes before an error are passed on, so that the earlier rows can still be read.
+        while self.scanned.is_empty() && !buffer.is_empty() {
+            if self.mistake.is_some() {
+                return Err(io::ErrorKind::InvalidData.into());
+            }
+            let read = self.input.read(buffer)?;
+            if read > 0 {
+                self.mistake = buffer[..read]
+                    .iter()
+                    .find_map(|byte| self.scan(*byte).err());
+            } else if self.at == At::InQuotes {
+                self.mistake = Some((self.opened_on, "a quote that opens here is not closed"));
+            } else {
+                break;
             }
         }
-        if read == 0 && !buffer.is_empty() && self.at == At::InQuotes {
-            self.mistake = Some((self.opened_on, "a quote that opens here is not closed"));
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        Ok(read)
+        self.scanned.read(buffer)
     }
 }

@@ -90,6 +90,14 @@ fn typed(row: &Row) -> Result<Option<Value>, FormatError> {
         .map_or(Ok(None), |value| typed_value(&row.label, value))
 }
 
+/// Whether a file spells the only key of an object with one more `$`, because the object would be an invalid type tag.
+/// Keys that have such a `$` already get another one, so that the escape can be reversed.
+#[doc(hidden)]
+pub fn is_escaped_tag(key: &str, member: &Value) -> bool {
+    let dollars = key.len() - key.trim_start_matches('$').len();
+    dollars > 0 && typed_value(&key[dollars - 1..], member).is_err()
+}
+
 /// Returns the typed value that an object with this single member represents. `None`: the object is an ordinary object.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, collections::BTreeSet, io::Read};
 
-use super::{JsonTokens, key::Key, tokens::TokenKind, value::scalar};
+use super::{JsonTokens, is_escaped_tag, key::Key, tokens::TokenKind, value::scalar};
 use crate::{
     Attributes, LIST_ITEMS_MAX, Label, List, NODE_BYTES_MAX, Row, Value,
     formats::{
@@ -183,12 +183,17 @@ impl<R: Read> PlainJsonReader<R> {
                 Held::Key(key),
                 TokenKind::Text | TokenKind::Number | TokenKind::Bool(_) | TokenKind::Null,
             ) => Held::Member(key, scalar(&self.reader, token)?),
-            (held, _) => {
+            (mut held, _) => {
                 if let (Held::Member(key, member), TokenKind::ObjectEnd) = (&held, token)
                     && let Some(value) = (rules.typed_value)(key, member)
                         .map_err(|error| self.reader.place(error))?
                 {
                     return self.value(value);
+                }
+                if let (Held::Member(key, member), TokenKind::ObjectEnd) = (&mut held, token)
+                    && is_escaped_tag(&key[1..], member)
+                {
+                    *key = self.label(&key[1..])?;
                 }
                 self.release(held)?;
                 if token != TokenKind::ObjectStart {

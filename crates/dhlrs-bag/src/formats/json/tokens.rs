@@ -273,6 +273,7 @@ impl<R: Read> JsonTokens<R> {
                 self.value(byte)
             }
             (Expect::End, _) => Err(self.not_json("unexpected data after the document")),
+            (Key, b'}') => Err(self.not_json("a comma must not follow the last member of an object")),
             (Key | KeyOrEnd, _) => Err(self.not_json("expected a key in double quotes")),
             (CommaOrEnd, _) => Err(self.not_json("a comma or a closing bracket is missing")),
         }
@@ -308,6 +309,10 @@ impl<R: Read> JsonTokens<R> {
             b't' => self.literal("true", TokenKind::Bool(true)),
             b'f' => self.literal("false", TokenKind::Bool(false)),
             b'n' => self.literal("null", TokenKind::Null),
+            b']' => Err(self
+                .not_json("a value is missing; a comma must not follow the last item of a list")),
+            b'N' | b'I' => Err(self
+                .not_json("JSON has no NaN, Infinity or None; write null, or a string in quotes")),
             _ => Err(self.not_json("a value is missing, or is not valid JSON")),
         }
     }

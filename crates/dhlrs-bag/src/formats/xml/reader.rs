@@ -37,8 +37,6 @@ pub const XML_EVENT_BYTES_MAX: usize = 2 * 1024 * 1024;
 // The maximum number of bytes of all the text in one element. A value of 256 KiB fits with every byte escaped.
 const TEXT_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-const BYTE_ORDER_MARK: &str = "\u{feff}";
-
 /// The meaning of the root element of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum XmlRoot {
@@ -59,6 +57,7 @@ pub struct XmlReader<R: Read> {
     root: XmlRoot,
     key: Option<String>,
     was_keyed: bool,
+    names_repeats: bool,
     limits: ReadLimits,
     nodes: u64,
     is_typed: bool,
@@ -121,6 +120,7 @@ impl<R: Read> XmlReader<R> {
             root,
             key,
             was_keyed: false,
+            names_repeats: false,
             limits,
             nodes: 0,
             is_typed: false,
@@ -134,15 +134,18 @@ impl<R: Read> XmlReader<R> {
         }
     }
 
+    /// Gives each repeated element the attribute `_tag`, so that it keeps its name if the first one is removed.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn naming_repeats(mut self) -> Self {
+        self.names_repeats = true;
+        self
+    }
+
     /// Returns the name of the root element once it has been read. Returns `None` if the root is `GenRoBag` or does not
     /// represent the bag itself.
     pub fn root_name(&self) -> Option<&str> {
         self.root_name.as_deref()
-    }
-
-    /// The source of the document.
-    pub fn input(&self) -> &R {
-        &self.reader.get_ref().get_ref().input
     }
 
     /// The differences between the document and the items so far.
@@ -186,10 +189,7 @@ impl<R: Read> XmlReader<R> {
     }
 
     fn take(&mut self, event: Event<'_>) -> Result<bool, FormatError> {
-        let is_mark =
-            matches!(&event, Event::Text(text) if text.xml10_content() == BYTE_ORDER_MARK);
-        let has_begun = self.has_begun;
-        self.has_begun |= !is_mark;
+        let has_begun = std::mem::replace(&mut self.has_begun, true);
         match event {
             Event::Start(tag) | Event::Empty(tag) => self.start(&tag)?,
             Event::End(_) => self.end()?,
@@ -220,19 +220,7 @@ impl<R: Read> XmlReader<R> {
                 let detail = "the XML declaration must be at the very beginning";
                 return Err(FormatError::new(Kind::Syntax, detail));
             }
-            Event::Decl(declaration) => {
-                if let Some(encoding) = declaration.encoding() {
-                    let encoding = encoding.map_err(|cause| syntax(cause.into()))?;
-                    if !["utf-8", "utf8", "us-ascii"]
-                        .contains(&encoding.to_ascii_lowercase().as_str())
-                    {
-                        return Err(FormatError::new(
-                            Kind::Refused,
-                            format!("the encoding {encoding} is not supported; use UTF-8"),
-                        ));
-                    }
-                }
-            }
+            Event::Decl(_) => {}
             Event::Comment(_) | Event::PI(_) => self.notes.comments += 1,
             Event::Eof if self.has_ended => {
                 if let Some(key) = self.key.take().filter(|_| !self.was_keyed) {
@@ -357,7 +345,8 @@ impl<R: Read> XmlReader<R> {
                 label => label?,
             };
             let said = (self.open.last()).map_or(name, |around| around.labels.element_of(&label));
-            let says_another = said != name || is_run(&label);
+            let is_repeat = self.names_repeats && label.as_str() != name;
+            let says_another = said != name || is_run(&label) || is_repeat;
             if self.keeps_all() && !has_label && says_another {
                 let other = Name::new(OTHER_NAME).map_err(bad_attribute)?;
                 open.attributes.insert(other, Value::from(name));
@@ -503,7 +492,6 @@ impl<R: Read> XmlReader<R> {
             return Ok(());
         }
         let Some(open) = self.open.last_mut() else {
-            let text = text.trim_start_matches(BYTE_ORDER_MARK);
             return match text.trim().is_empty() {
                 true => Ok(()),
                 false => Err(FormatError::new(
