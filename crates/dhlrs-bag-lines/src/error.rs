@@ -6,7 +6,7 @@ use dhlrs_bag::{BranchError, EditError, EditErrorKind, PositionError, ValueError
 use dhlrs_path::ParsePathError;
 
 /// Why a request was refused. The reply contains the name of the class in its `err` field.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, thiserror::Error)]
 pub enum ErrorClass {
     /// Either the node has a resolver that the request neither replaces nor removes, or the request passes parameters
     /// to a node that has no resolver.
@@ -69,8 +69,6 @@ impl fmt::Display for ErrorClass {
         f.pad(self.as_str())
     }
 }
-
-impl std::error::Error for ErrorClass {}
 
 impl From<EditError> for ErrorClass {
     fn from(error: EditError) -> Self {

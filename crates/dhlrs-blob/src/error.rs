@@ -1,12 +1,11 @@
 //! Errors for invalid hashes and outlines.
 
-use core::error::Error;
 use core::fmt;
 
 use crate::{BLOB_BYTES_MAX, PIECE_BYTES};
 
 /// The string is not a valid blob hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ParseHashError {
     bytes: usize,
 }
@@ -26,8 +25,6 @@ impl fmt::Display for ParseHashError {
     }
 }
 
-impl Error for ParseHashError {}
-
 /// The reason why an outline is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutlineErrorKind {
@@ -40,7 +37,7 @@ pub enum OutlineErrorKind {
 }
 
 /// The error for pieces or hashes that do not form a valid outline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct OutlineError {
     kind: OutlineErrorKind,
 }
@@ -72,5 +69,3 @@ impl fmt::Display for OutlineError {
         }
     }
 }
-
-impl Error for OutlineError {}

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fmt, io};
 
 /// A server could not be started, stopped or found; the message says which, and what to do.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct BrokerError {
     message: String,
     source: Option<io::Error>,
@@ -32,11 +32,5 @@ impl fmt::Display for BrokerError {
             Some(source) => write!(f, "{}: {source}", self.message),
             None => f.write_str(&self.message),
         }
-    }
-}
-
-impl std::error::Error for BrokerError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.source.as_ref().map(|source| source as _)
     }
 }

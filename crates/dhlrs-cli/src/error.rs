@@ -71,7 +71,8 @@ pub enum FailureKind {
 }
 
 /// The error of a failed command. `Display` prints the message without the hint.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct Failure {
     kind: FailureKind,
     message: String,
@@ -190,18 +191,6 @@ impl Failure {
             Some(hint) => format!("error: {}\nhint: {hint}", self.message),
             None => format!("error: {}", self.message),
         }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for Failure {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source.as_deref().map(|source| source as _)
     }
 }
 

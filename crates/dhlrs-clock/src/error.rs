@@ -15,7 +15,7 @@ pub enum ClockErrorKind {
 }
 
 /// A timestamp would lie too far ahead of the wall clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ClockError {
     kind: ClockErrorKind,
     stamp: Stamp,
@@ -63,16 +63,7 @@ impl fmt::Display for ClockError {
     }
 }
 
-impl core::error::Error for ClockError {}
-
 /// The string is not a valid timestamp.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid timestamp: expected WALL_MS.COUNTER, such as 1700000000000.0")]
 pub struct ParseStampError;
-
-impl fmt::Display for ParseStampError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("invalid timestamp: expected WALL_MS.COUNTER, such as 1700000000000.0")
-    }
-}
-
-impl core::error::Error for ParseStampError {}

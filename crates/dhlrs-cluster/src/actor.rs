@@ -116,16 +116,9 @@ pub fn arguments_from<T: DeserializeOwned>(json: &str, count: usize) -> Result<T
 }
 
 /// Why this version of the program cannot begin a call, which another version may be able to run.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Mismatch(String);
-
-impl fmt::Display for Mismatch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Mismatch {}
 
 /// Encodes the arguments or the result of a call.
 ///

@@ -22,7 +22,7 @@ pub enum DecodeErrorKind {
 }
 
 /// The input is not a valid encoding of the requested type.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub struct DecodeError {
     kind: DecodeErrorKind,
     at: usize,
@@ -94,8 +94,6 @@ impl fmt::Debug for DecodeError {
         write!(f, "DecodeError({:?}: {self})", self.kind)
     }
 }
-
-impl core::error::Error for DecodeError {}
 
 impl serde::de::Error for DecodeError {
     fn custom<T: fmt::Display>(message: T) -> Self {

@@ -19,9 +19,10 @@ pub const ADDRESSES_MAX: usize = 16;
 pub const NEXT_ADDRESS_MS: u64 = 250;
 
 /// Why none of the addresses could be reached.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct Unreached {
     address: Option<SocketAddr>,
+    #[source]
     error: io::Error,
 }
 
@@ -117,12 +118,6 @@ impl fmt::Display for Unreached {
             Some(address) => write!(f, "{address}: {}", self.error),
             None => f.write_str("the host name resolves to no address"),
         }
-    }
-}
-
-impl std::error::Error for Unreached {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.error)
     }
 }
 

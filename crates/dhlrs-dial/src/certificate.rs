@@ -1,6 +1,5 @@
 //! Why a certificate is not trusted, in plain words.
 
-use std::fmt;
 use std::io;
 
 use rustls::CertificateError;
@@ -77,22 +76,12 @@ pub fn explained(host: &str, error: io::Error, remedy: &str) -> io::Error {
     io::Error::new(error.kind(), Distrusted { message, error })
 }
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 struct Distrusted {
     message: String,
+    #[source]
     error: io::Error,
-}
-
-impl fmt::Display for Distrusted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Distrusted {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.error)
-    }
 }
 
 #[cfg(test)]

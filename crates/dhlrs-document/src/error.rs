@@ -1,12 +1,12 @@
 //! The refusal of a step.
 
-use std::error::Error;
 use std::fmt;
 
 use dhlrs_bag::{BranchError, EditError};
 use dhlrs_path::ParsePathError;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct PlanError {
     pub kind: PlanErrorKind,
     pub message: String,
@@ -65,11 +65,3 @@ impl From<EditError> for PlanError {
         invalid(error)
     }
 }
-
-impl fmt::Display for PlanError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for PlanError {}

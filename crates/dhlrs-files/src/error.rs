@@ -12,7 +12,8 @@ use dhlrs_wire::Revision;
 use tokio::task::JoinError;
 
 /// Why a call has failed: a [kind](Self::kind) for code, a message for people.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct FileError {
     kind: FileErrorKind,
     message: String,
@@ -214,17 +215,5 @@ impl From<StorageError> for FileError {
     fn from(cause: StorageError) -> Self {
         let cause = NodeError::from(cause);
         Self::of(FileErrorKind::Storage(cause.kind()), cause)
-    }
-}
-
-impl fmt::Display for FileError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for FileError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source.as_deref().map(|source| source as _)
     }
 }

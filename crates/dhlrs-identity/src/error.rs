@@ -15,7 +15,7 @@ pub enum VerifyErrorKind {
 }
 
 /// The error for a signature that fails verification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct VerifyError {
     kind: VerifyErrorKind,
     key: PublicKey,
@@ -44,10 +44,8 @@ impl fmt::Display for VerifyError {
     }
 }
 
-impl core::error::Error for VerifyError {}
-
 /// The string is not a valid key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ParseKeyError {
     at: Option<usize>,
     length: usize,
@@ -84,5 +82,3 @@ impl fmt::Display for ParseKeyError {
         }
     }
 }
-
-impl core::error::Error for ParseKeyError {}

@@ -1,6 +1,5 @@
 //! Transactions as JSON: one object for each step.
 
-use std::error::Error;
 use std::fmt;
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, content_from_json};
@@ -291,7 +290,8 @@ fn content(json: &str) -> Result<Content, TransactionError> {
 }
 
 /// An invalid transaction step.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct TransactionError(String);
 
 impl TransactionError {
@@ -299,11 +299,3 @@ impl TransactionError {
         Self(why.to_string())
     }
 }
-
-impl fmt::Display for TransactionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl Error for TransactionError {}

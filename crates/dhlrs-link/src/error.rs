@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::{MESSAGE_BYTES_MAX, Missing};
 
 /// A channel lacks required properties that the link cannot add.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct MissingError {
     list: Vec<Missing>,
 }
@@ -46,8 +46,6 @@ impl fmt::Display for MissingError {
     }
 }
 
-impl core::error::Error for MissingError {}
-
 /// The reason why a message was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendErrorKind {
@@ -60,7 +58,7 @@ pub enum SendErrorKind {
 }
 
 /// A message was refused. No part of it was or will be sent.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct SendError {
     kind: SendErrorKind,
     message: Bytes,
@@ -99,5 +97,3 @@ impl fmt::Display for SendError {
         }
     }
 }
-
-impl core::error::Error for SendError {}

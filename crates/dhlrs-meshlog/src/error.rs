@@ -1,11 +1,11 @@
 //! The error of a bridge.
 
 use std::error::Error;
-use std::fmt;
 use std::path::Path;
 
 /// Why a bridge cannot start or continue: a [kind](Self::kind) for code, a message for people.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct BridgeError {
     kind: BridgeErrorKind,
     message: String,
@@ -58,17 +58,5 @@ impl BridgeError {
     #[must_use]
     pub fn kind(&self) -> BridgeErrorKind {
         self.kind
-    }
-}
-
-impl fmt::Display for BridgeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for BridgeError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        (self.source.as_deref()).map(|source| source as &(dyn Error + 'static))
     }
 }

@@ -1,11 +1,10 @@
 //! Errors for invalid policy names and bindings, and for refused adds and sets.
 
-use core::fmt;
-
 use dhlrs_bag::Value;
 
 /// A name, a binding, an add or a set was refused. Nothing has changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct PolicyError {
     kind: PolicyErrorKind,
     message: String,
@@ -60,11 +59,3 @@ impl PolicyError {
         self.kind
     }
 }
-
-impl fmt::Display for PolicyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl core::error::Error for PolicyError {}

@@ -5,7 +5,6 @@
 //! across authors.
 
 use core::fmt::{self, Debug};
-use std::error::Error;
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 
@@ -37,7 +36,7 @@ pub enum Law {
 }
 
 /// A policy violates a law.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct BrokenLaw {
     law: Law,
     seed: u64,
@@ -76,8 +75,6 @@ impl fmt::Display for BrokenLaw {
         )
     }
 }
-
-impl Error for BrokenLaw {}
 
 /// Generates a test that a policy obeys the laws. The arguments are the test name, the policy, and a function that
 /// builds a write's content from a number.

@@ -6,7 +6,7 @@ use std::fmt;
 use dhlrs_resolver::{ResolveError, ResolveErrorKind};
 
 /// A resolver failed to read its source, or its configuration is invalid.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct IoError {
     kind: IoErrorKind,
     message: String,
@@ -67,14 +67,6 @@ impl fmt::Display for IoError {
             Some(source) => write!(f, ": {source}"),
             None => Ok(()),
         }
-    }
-}
-
-impl Error for IoError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source
-            .as_deref()
-            .map(|source| source as &(dyn Error + 'static))
     }
 }
 

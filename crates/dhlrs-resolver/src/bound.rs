@@ -410,7 +410,7 @@ fn refusal(path: &Path<'_>) -> BoundWrite {
 }
 
 /// A write that a binding forbids, with the bound path.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BoundWrite {
     /// The resolver's value would hide the written content.
     Hidden(Path<'static>),
@@ -432,5 +432,3 @@ impl fmt::Display for BoundWrite {
         }
     }
 }
-
-impl std::error::Error for BoundWrite {}

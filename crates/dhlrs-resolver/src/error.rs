@@ -142,7 +142,7 @@ impl Error for ResolveError {
 }
 
 /// Why a registration or a binding was refused. It is a mistake in local configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ConfigError {
     kind: ConfigErrorKind,
     // The name or the option that caused the error.
@@ -217,5 +217,3 @@ impl fmt::Display for ConfigError {
         }
     }
 }
-
-impl Error for ConfigError {}

@@ -1,6 +1,5 @@
 //! Address templates, whose placeholders are filled in from a node's attributes.
 
-use std::error::Error;
 use std::fmt;
 use std::str::FromStr;
 
@@ -261,7 +260,7 @@ impl<'a> Scanner<'a> {
 }
 
 /// Why a string is not a valid [`Template`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ParseTemplateError {
     kind: ParseTemplateErrorKind,
     at: usize,
@@ -326,13 +325,5 @@ impl fmt::Display for ParseTemplateError {
             }
         }
         write!(f, " (at byte {})", self.at)
-    }
-}
-
-impl Error for ParseTemplateError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source
-            .as_ref()
-            .map(|source| source as &(dyn Error + 'static))
     }
 }

@@ -43,7 +43,7 @@ pub struct LazyNode<'t> {
 }
 
 /// Why a read cannot follow its path.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum TrailError {
     /// The path into a result exceeds a limit.
     Path(ParsePathError),
@@ -205,8 +205,6 @@ impl std::fmt::Display for TrailError {
         }
     }
 }
-
-impl std::error::Error for TrailError {}
 
 /// Returns the resolver that a bag node of a result names.
 fn inner_resolver(node: &BagNode<'_>) -> Option<ResolverRef> {

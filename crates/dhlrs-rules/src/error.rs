@@ -1,13 +1,13 @@
 //! Errors in rule source, each with its position and a suggested fix.
 
-use std::{error, fmt};
+use std::fmt;
 
 use dhlrs_bag::Text;
 
 use crate::tokens::{LINE_ENDS, last_line};
 
 /// The errors in a rule set. Prints one line for each mistake: `FILE:LINE:COLUMN: MESSAGE`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub struct RulesError {
     file: Text,
     // Invariant: not empty, and in source order.
@@ -118,5 +118,3 @@ impl fmt::Display for RulesError {
         Ok(())
     }
 }
-
-impl error::Error for RulesError {}

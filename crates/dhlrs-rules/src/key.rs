@@ -7,7 +7,8 @@ use std::{fmt, str::FromStr};
 pub struct Key([u8; 16]);
 
 /// The string is not a valid key.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("a key must be 32 lowercase hex digits")]
 pub struct ParseKeyError;
 
 impl Key {
@@ -46,11 +47,3 @@ impl FromStr for Key {
         Ok(Self(number.to_be_bytes()))
     }
 }
-
-impl fmt::Display for ParseKeyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a key must be 32 lowercase hex digits")
-    }
-}
-
-impl std::error::Error for ParseKeyError {}

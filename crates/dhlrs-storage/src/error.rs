@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 ///
 /// [`kind`](Self::kind) tells code what it can do; the message names the file and the limit; the
 /// operating system's own error is the [`source`](std::error::Error::source).
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct StorageError {
     kind: StorageErrorKind,
     path: PathBuf,
@@ -190,11 +190,5 @@ impl fmt::Display for StorageError {
                 )
             }
         }
-    }
-}
-
-impl std::error::Error for StorageError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.source.as_ref().map(|source| source as _)
     }
 }

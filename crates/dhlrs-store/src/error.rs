@@ -15,7 +15,7 @@ pub enum StoreErrorKind {
 }
 
 /// An invalid log or an invalid configuration.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct StoreError {
     kind: StoreErrorKind,
     what: String,
@@ -63,13 +63,5 @@ impl fmt::Display for StoreError {
             Some(source) => write!(f, ": {source}"),
             None => Ok(()),
         }
-    }
-}
-
-impl Error for StoreError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source
-            .as_deref()
-            .map(|source| source as &(dyn Error + 'static))
     }
 }

@@ -1,13 +1,12 @@
 //! Errors for subscriptions, lists of kinds, and positions in the replay window.
 
-use std::error::Error;
 use std::fmt;
 
 use crate::kinds::Kinds;
 use crate::triggers::SUBSCRIPTIONS_MAX;
 
 /// The error returned when a subscription cannot be created.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct SubscribeError {
     kind: SubscribeErrorKind,
 }
@@ -52,10 +51,9 @@ impl fmt::Display for SubscribeError {
     }
 }
 
-impl Error for SubscribeError {}
-
 /// The string is not a valid list of kinds.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("unknown kind of change (at byte {at}); known: {}", Kinds::ALL)]
 pub struct KindsError {
     at: usize,
 }
@@ -71,21 +69,8 @@ impl KindsError {
     }
 }
 
-impl fmt::Display for KindsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "unknown kind of change (at byte {}); known: {}",
-            self.at,
-            Kinds::ALL
-        )
-    }
-}
-
-impl Error for KindsError {}
-
 /// An error from pushing to or reading from a replay window.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct WindowError {
     kind: WindowErrorKind,
 }
@@ -145,5 +130,3 @@ impl fmt::Display for WindowError {
         }
     }
 }
-
-impl Error for WindowError {}

@@ -68,7 +68,7 @@ pub struct Dispatched {
 }
 
 /// A subscriber's failure while it handled one event. The subscriber stays subscribed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct Failure {
     /// The subscriber that failed.
     pub subscriber: SubscriberId,
@@ -623,8 +623,6 @@ impl fmt::Display for Failure {
         }
     }
 }
-
-impl std::error::Error for Failure {}
 
 impl fmt::Debug for Triggers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

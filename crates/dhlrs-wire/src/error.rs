@@ -17,7 +17,7 @@ pub enum WireErrorKind {
 }
 
 /// A message cannot be decoded or sent.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub struct WireError {
     kind: WireErrorKind,
     what: &'static str,
@@ -84,13 +84,5 @@ impl fmt::Display for WireError {
             Some(source) => write!(f, ": {source}"),
             None => Ok(()),
         }
-    }
-}
-
-impl Error for WireError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source
-            .as_deref()
-            .map(|source| source as &(dyn Error + 'static))
     }
 }

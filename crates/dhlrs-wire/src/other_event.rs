@@ -1,6 +1,5 @@
 //! Events of custom kinds, which do not change the tree.
 
-use std::error::Error;
 use std::fmt;
 
 use dhlrs_bag::Text;
@@ -94,7 +93,7 @@ impl<'de> Deserialize<'de> for OtherEvent {
 }
 
 /// The reason why a kind and a payload do not form a valid event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OtherEventError {
     /// The kind is empty, too long, reserved, or has control characters. Choose another.
     Kind,
@@ -122,5 +121,3 @@ impl fmt::Display for OtherEventError {
         }
     }
 }
-
-impl Error for OtherEventError {}

@@ -1,7 +1,6 @@
 //! Refusals: the only error type that is sent between processes.
 
-use std::error::Error;
-use std::fmt::{self, Display};
+use std::fmt::Display;
 
 use dhlrs_codec::bounded_string;
 use serde::{Deserialize, Serialize};
@@ -157,7 +156,8 @@ pub enum RefusalCause {
 }
 
 /// Why a request was refused. A refusal from another process carries no underlying source error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{message}")]
 pub struct Refusal {
     kind: RefusalKind,
     /// Begins with `edit N: ` if `edit` is set.
@@ -311,14 +311,6 @@ impl Refusal {
         .with_cause(RefusalCause::ReadOnlyCopy)
     }
 }
-
-impl Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for Refusal {}
 
 impl From<dhlrs_document::PlanError> for Refusal {
     fn from(error: dhlrs_document::PlanError) -> Self {

@@ -1,6 +1,5 @@
 //! Revisions. A revision counts the changes of a store, and names the run (incarnation) that made the change.
 
-use std::error::Error;
 use std::fmt;
 use std::str::FromStr;
 
@@ -110,13 +109,6 @@ fn parse_incarnation(text: &str) -> Result<Incarnation, ParseRevisionError> {
 }
 
 /// The string is not a valid revision.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid revision: expected a number, or 16 hex digits, a slash and a number")]
 pub struct ParseRevisionError;
-
-impl fmt::Display for ParseRevisionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("invalid revision: expected a number, or 16 hex digits, a slash and a number")
-    }
-}
-
-impl Error for ParseRevisionError {}

@@ -22,7 +22,8 @@ pub struct Token {
 }
 
 /// The string is not a valid [`Token`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid or incomplete token of a replicated store")]
 pub struct ParseTokenError;
 
 impl Token {
@@ -81,11 +82,3 @@ impl FromStr for Token {
         Self::from_bytes(&bytes.map_err(|_| ParseTokenError)?)
     }
 }
-
-impl fmt::Display for ParseTokenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("invalid or incomplete token of a replicated store")
-    }
-}
-
-impl core::error::Error for ParseTokenError {}

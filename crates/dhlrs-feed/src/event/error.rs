@@ -8,7 +8,8 @@ use dhlrs_path::DEPTH_MAX;
 use crate::{DEPS_MAX, ORDER_KEY_BYTES_MAX, TRANSACTION_EVENTS_MAX};
 
 /// A creation path would have more than [`DEPTH_MAX`] steps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the path at which the bag node was created is too deep: limit {DEPTH_MAX} steps")]
 pub struct HomePathError(());
 
 impl HomePathError {
@@ -17,42 +18,20 @@ impl HomePathError {
     }
 }
 
-impl fmt::Display for HomePathError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the path at which the bag node was created is too deep: limit {DEPTH_MAX} steps"
-        )
-    }
-}
-
-impl core::error::Error for HomePathError {}
-
 /// Why an [`OrderKey`](crate::OrderKey) cannot be made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OrderKeyError {
     /// The lower bound is not below the upper one.
+    #[error("cannot create an order key: the lower bound is not below the upper one")]
     NotBetween,
     /// The key would be longer than [`ORDER_KEY_BYTES_MAX`]; give the siblings new keys.
+    #[error("order key too long: limit {ORDER_KEY_BYTES_MAX} bytes")]
     TooLong,
     /// The last digit of an order key must not be 0.
+    #[error("invalid order key: the last digit must not be 0")]
     LastDigit,
 }
-
-impl fmt::Display for OrderKeyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotBetween => f.write_str(
-                "cannot create an order key: the lower bound is not below the upper one",
-            ),
-            Self::TooLong => write!(f, "order key too long: limit {ORDER_KEY_BYTES_MAX} bytes"),
-            Self::LastDigit => f.write_str("invalid order key: the last digit must not be 0"),
-        }
-    }
-}
-
-impl core::error::Error for OrderKeyError {}
 
 /// Why an event or a control record was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -30,7 +30,7 @@ pub enum FeedErrorKind {
 }
 
 /// A replica has refused an event batch or a proof.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct FeedError {
     kind: FeedErrorKind,
     feed: FeedId,
@@ -91,13 +91,5 @@ impl fmt::Display for FeedError {
             }
         };
         write!(f, "event batch of {} {what}", self.feed)
-    }
-}
-
-impl core::error::Error for FeedError {
-    fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
-        self.source
-            .as_ref()
-            .map(|source| source as &(dyn core::error::Error + 'static))
     }
 }

@@ -1,7 +1,5 @@
 //! The messages that replicas exchange.
 
-use core::fmt;
-
 use crate::run::cursor::{Cursor, put_varint};
 use crate::run::dictionary::{put_feed, take_feed};
 use crate::set::frontier::{Entry, FeedTag, HeadPrefix};
@@ -128,7 +126,8 @@ pub(crate) struct Part {
 }
 
 /// The bytes are not a valid message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("malformed message: byte {at}")]
 pub struct MessageError {
     at: usize,
 }
@@ -140,14 +139,6 @@ impl MessageError {
         self.at
     }
 }
-
-impl fmt::Display for MessageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "malformed message: byte {}", self.at)
-    }
-}
-
-impl core::error::Error for MessageError {}
 
 /// The maximum number of bytes that the encoding adds to a part.
 pub(crate) const PART_OVERHEAD_BYTES: usize = 24;

@@ -1,7 +1,6 @@
 //! Tokens, and the rights that each one grants.
 
 use std::collections::HashMap;
-use std::error::Error;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::{fmt, fs};
@@ -205,13 +204,6 @@ fn log_changes(old: &Entries, new: &Entries) {
 }
 
 /// Why tokens cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct TokensError(pub(super) String);
-
-impl fmt::Display for TokensError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl Error for TokensError {}

@@ -1,7 +1,6 @@
 //! Runs the functions that rules call. Each call runs in a task of this process, and a panic is returned as an error.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +27,8 @@ pub struct FunctionCall {
 }
 
 /// The error of a failed function call.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct FunctionError {
     message: String,
     is_final: bool,
@@ -119,14 +119,6 @@ impl FunctionError {
         }
     }
 }
-
-impl fmt::Display for FunctionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for FunctionError {}
 
 #[derive(Default)]
 pub(crate) struct FunctionTasks {

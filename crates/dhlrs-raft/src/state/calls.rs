@@ -19,24 +19,15 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 const ROUND_TRIP_ANSWERS_MIN: u64 = 3;
 
 /// Why a call to another member received no answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// The call was not sent, or was refused. It had no effect.
+    #[error("the member cannot be reached")]
     NotDelivered,
     /// The link went down, or the call timed out. The call may have taken effect.
+    #[error("the member has not answered")]
     Unanswered,
 }
-
-impl std::fmt::Display for CallError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::NotDelivered => "the member cannot be reached",
-            Self::Unanswered => "the member has not answered",
-        })
-    }
-}
-
-impl std::error::Error for CallError {}
 
 pub(crate) struct Links {
     pub(crate) by_number: BTreeMap<u64, Link>,

@@ -1,7 +1,5 @@
 //! Standalone use of rules, without a store: a program inserts facts, and reactions change the facts immediately.
 
-use std::fmt;
-
 use dhlrs_bag::{Text, Timestamp, Value};
 
 use super::{Reasoner, fields, reactions::line_of};
@@ -23,7 +21,8 @@ pub struct FactId {
 }
 
 /// Why a program cannot insert a fact.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct InsertError {
     kind: MistakeKind,
     message: Text,
@@ -304,11 +303,3 @@ impl InsertError {
         self.kind
     }
 }
-
-impl fmt::Display for InsertError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for InsertError {}

@@ -1,6 +1,5 @@
 //! Derived values: their definition, their inputs, and their error types.
 
-use std::error::Error;
 use std::fmt;
 
 use dhlrs_bag::{Content, Tree, Value};
@@ -201,7 +200,8 @@ fn values<'a>(
 }
 
 /// The reason why a derived value could not be computed. The value is Null then.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct DeriveError {
     kind: DeriveErrorKind,
     message: String,
@@ -242,16 +242,8 @@ impl DeriveError {
     }
 }
 
-impl fmt::Display for DeriveError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for DeriveError {}
-
 /// The reason why a derived value cannot be defined.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct DefinitionError {
     kind: DefinitionErrorKind,
     what: String,
@@ -348,13 +340,5 @@ impl fmt::Display for DefinitionError {
             Some(source) => write!(f, ": {source}"),
             None => Ok(()),
         }
-    }
-}
-
-impl Error for DefinitionError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source
-            .as_ref()
-            .map(|source| source as &(dyn Error + 'static))
     }
 }

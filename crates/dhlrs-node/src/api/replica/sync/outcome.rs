@@ -85,7 +85,8 @@ impl fmt::Display for SyncObstacle {
 }
 
 /// Why a replica is not in sync.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct SyncError {
     kind: SyncErrorKind,
     message: String,
@@ -137,18 +138,6 @@ impl From<Error> for SyncError {
             message: cause.to_string(),
             source: Some(cause),
         }
-    }
-}
-
-impl fmt::Display for SyncError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for SyncError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.source.as_ref().map(|source| source as _)
     }
 }
 
