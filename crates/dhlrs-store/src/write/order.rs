@@ -14,9 +14,7 @@ use dhlrs_path::Path;
 use dhlrs_policy::{PolicyError, PolicyErrorKind};
 use dhlrs_resolver::{Bindings, Bound, BoundWrite};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{
-    Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind, WriteOrigin,
-};
+use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind};
 
 use crate::durable::deadline::Deadline;
 use crate::write::size_limit::Room;
@@ -57,7 +55,6 @@ pub(crate) struct Edits<'a> {
     pub(crate) edits: &'a [GuardedEdit],
     pub(crate) extras: &'a [Extra],
     pub(crate) atomic: bool,
-    pub(crate) origin: WriteOrigin,
 }
 
 impl<'a> Edits<'a> {
@@ -66,7 +63,6 @@ impl<'a> Edits<'a> {
             edits: &intent.edits,
             extras: &intent.extras,
             atomic: intent.atomic,
-            origin: intent.origin(),
         }
     }
 
