@@ -1,6 +1,6 @@
 //! Errors: a kind for programs, and a message with the location and the limit for people.
 
-use std::fmt;
+use std::{error, fmt};
 
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
 
@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Why an edit was refused. Nothing has changed.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EditError {
     kind: EditErrorKind,
     path: Path<'static>,
@@ -143,24 +143,47 @@ impl fmt::Display for EditError {
     }
 }
 
+impl error::Error for EditError {
+    fn source(&self) -> Option<&(dyn error::Error + 'static)> {
+        self.source.as_ref().map(|source| source as _)
+    }
+}
+
 /// A transaction was rejected because one of its edits failed. Nothing has changed.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("edit {index} of the transaction: {error}")]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TransactionError {
     /// The zero-based index of the failed edit.
     pub index: usize,
     /// The error of the failed edit.
-    #[source]
     pub error: EditError,
 }
 
+impl fmt::Display for TransactionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "edit {} of the transaction: {}", self.index, self.error)
+    }
+}
+
+impl error::Error for TransactionError {
+    fn source(&self) -> Option<&(dyn error::Error + 'static)> {
+        Some(&self.error)
+    }
+}
+
 /// A draft could not be committed: the bag has changed since the draft began, or the draft belongs to another bag.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the bag has changed since the draft began; start a new draft")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CommitError;
 
+impl fmt::Display for CommitError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the bag has changed since the draft began; start a new draft")
+    }
+}
+
+impl error::Error for CommitError {}
+
 /// Why data is not a valid [`Value`](crate::Value).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ValueError {
     kind: ValueErrorKind,
 }
@@ -211,8 +234,10 @@ impl fmt::Display for ValueError {
     }
 }
 
+impl error::Error for ValueError {}
+
 /// Why a row is invalid at its position in a branch.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BranchError {
     kind: BranchErrorKind,
     row: usize,
@@ -272,39 +297,80 @@ impl fmt::Display for BranchError {
     }
 }
 
+impl error::Error for BranchError {}
+
 /// Why a string is not a valid [`Position`](crate::Position).
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum PositionError {
     /// The string does not begin with `<`, `>` or `#`.
-    #[error("a position must be <, >, #n, <label, >label, <#n or >#n")]
     Form,
     /// The index is not an integer, or has leading zeros.
-    #[error("an index must be an integer such as 0, 12 or -1")]
     Index,
     /// The sibling's label is invalid.
-    #[error("the sibling's label is not valid")]
-    Label(#[source] ParsePathError),
+    Label(ParsePathError),
+}
+
+impl fmt::Display for PositionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Form => f.write_str("a position must be <, >, #n, <label, >label, <#n or >#n"),
+            Self::Index => f.write_str("an index must be an integer such as 0, 12 or -1"),
+            Self::Label(_) => f.write_str("the sibling's label is not valid"),
+        }
+    }
+}
+
+impl error::Error for PositionError {
+    fn source(&self) -> Option<&(dyn error::Error + 'static)> {
+        match self {
+            Self::Label(error) => Some(error),
+            _ => None,
+        }
+    }
 }
 
 /// Why a string is not a valid [`Column`](crate::Column).
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ColumnError {
     /// The string has none of the known forms.
-    #[error("a column must be #k, #v, #a, #a.NAME, #p or #n")]
     Form,
     /// The attribute name is invalid.
-    #[error("the attribute's name is not valid")]
-    Name(#[source] ParsePathError),
+    Name(ParsePathError),
+}
+
+impl fmt::Display for ColumnError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Form => "a column must be #k, #v, #a, #a.NAME, #p or #n",
+            Self::Name(_) => "the attribute's name is not valid",
+        })
+    }
+}
+
+impl error::Error for ColumnError {
+    fn source(&self) -> Option<&(dyn error::Error + 'static)> {
+        match self {
+            Self::Name(error) => Some(error),
+            Self::Form => None,
+        }
+    }
 }
 
 /// The string is not a valid [`MsgId`](crate::MsgId).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("a message id must be 32 hex digits, a hyphen and a counter")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MsgIdError;
 
+impl fmt::Display for MsgIdError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a message id must be 32 hex digits, a hyphen and a counter")
+    }
+}
+
+impl error::Error for MsgIdError {}
+
 /// Why rows are not a valid image of a tree.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImageError {
     kind: ImageErrorKind,
     row: usize,
@@ -354,3 +420,5 @@ impl fmt::Display for ImageError {
         })
     }
 }
+
+impl error::Error for ImageError {}

@@ -1,12 +1,12 @@
 //! Why a document could not be read or written.
 
-use std::{borrow::Cow, fmt, io};
+use std::{borrow::Cow, error::Error, fmt, io};
 
 // The maximum length of a quotation in a message. A key can be megabytes long.
 const SHOWN_CHARS_MAX: usize = 120;
 
 /// An invalid document, with the cause and its position.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 pub struct FormatError {
     kind: FormatErrorKind,
     line: Option<u64>,
@@ -186,6 +186,12 @@ impl fmt::Display for FormatError {
             Some(pointer) => write!(f, "{}: ", shortened(pointer))?,
         }
         f.write_str(&self.detail)
+    }
+}
+
+impl Error for FormatError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.as_ref().map(|source| source as _)
     }
 }
 

@@ -13,10 +13,7 @@ use crate::{Bag, BagNode, Branch, Content, Row, Snapshot, Tree, Value};
 pub const EXPANDED_ITEMS_MAX: usize = 1 << 20;
 
 /// The error for a pattern that looks into more than [`EXPANDED_ITEMS_MAX`] items of lists of scalars.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the pattern looks into lists of scalars with more than {EXPANDED_ITEMS_MAX} items in total: narrow it, or read the lists whole"
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyItems;
 
 /// Returns the index and the value of the item that a step selects in a list of scalars, by position or by label.
@@ -105,3 +102,14 @@ fn parents_of_items(pattern: &Pattern) -> Option<Pattern> {
     steps.pop();
     steps.join(".").parse().ok()
 }
+
+impl std::fmt::Display for TooManyItems {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "the pattern looks into lists of scalars with more than {EXPANDED_ITEMS_MAX} items in total: narrow it, or read the lists whole"
+        )
+    }
+}
+
+impl std::error::Error for TooManyItems {}
