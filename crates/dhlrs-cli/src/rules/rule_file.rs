@@ -2,7 +2,7 @@
 
 use std::{fs::File, path::Path};
 
-use dhlrs_bag::formats::{FormatError, FormatErrorKind, TextEncoding, read_lines};
+use dhlrs_bag::formats::{FormatError, FormatErrorKind, TextEncoding, read_text};
 use dhlrs_rules::{Rules, RulesError, TEXT_BYTES_MAX};
 
 use crate::error::{Failure, FailureKind};
@@ -21,7 +21,15 @@ pub(crate) fn parsed(file: &Path, encoding: Option<TextEncoding>) -> Result<Rule
 
 pub(crate) fn text(file: &Path, encoding: Option<TextEncoding>) -> Result<String, Failure> {
     let input = File::open(file).map_err(FormatError::io);
-    let text = input.and_then(|input| read_lines(input, encoding, TEXT_BYTES_MAX));
+    let text = input.and_then(|input| read_text(input, encoding, TEXT_BYTES_MAX));
+    // A store recognises its rule file by a hash, so CRLF stays.
+    let text = text.map(|text| {
+        if text.contains('\n') {
+            text
+        } else {
+            text.replace('\r', "\n")
+        }
+    });
     text.map_err(|cause| {
         let (kind, hint) = match cause.kind() {
             FormatErrorKind::TooLarge => (FailureKind::BadInput, "split the rules into two stores"),

@@ -28,7 +28,7 @@ pub(crate) async fn evaluate(
 ) -> Result<Response, Failure> {
     let parameters = Parameters::parse(request.uri.query())?;
     parameters.only(&OPTIONS)?;
-    let facts = body::text(request, body).await?;
+    let facts = body::text(body).await?;
     body::check_size(facts.len() as u64, EVALUATION_BYTES_MAX as u64)?;
     let given = OPTIONS
         .map(|name| (name, parameters.text(name)))

@@ -7,8 +7,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
-use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use dhlrs_bag::formats::{Item, TextEncoding, TypedJsonReader, read_text};
 use dhlrs_bag::{Attributes, Branch, Content};
 use dhlrs_wire::RefusalKind;
@@ -77,8 +76,8 @@ impl HttpBody for Observed {
     }
 }
 
-/// Returns the whole body as text, decoded by its byte order mark, its charset, or else as UTF-8.
-pub(crate) async fn text(request: &Parts, body: Body) -> Result<String, Failure> {
+/// Returns the whole body as text. JSON has no charset (RFC 8259), and clients often declare a wrong one.
+pub(crate) async fn text(body: Body) -> Result<String, Failure> {
     check_size(body.size_hint().lower(), BODY_BYTES_MAX as u64)?;
     let (mut pieces, deadline) = (body.into_data_stream(), deadline());
     let mut bytes = Vec::new();
@@ -86,11 +85,7 @@ pub(crate) async fn text(request: &Parts, body: Body) -> Result<String, Failure>
         check_size((bytes.len() + piece.len()) as u64, BODY_BYTES_MAX as u64)?;
         bytes.extend_from_slice(&piece);
     }
-    let content_type = request.headers.get(header::CONTENT_TYPE);
-    let charset =
-        content_type.and_then(|value| TextEncoding::of_content_type(value.to_str().ok()?));
-    let encoding = charset.unwrap_or(TextEncoding::UTF_8);
-    read_text(bytes.as_slice(), Some(encoding), usize::MAX)
+    read_text(bytes.as_slice(), Some(TextEncoding::UTF_8), usize::MAX)
         .map_err(|error| Failure::bad_input(format!("the body, {error}")))
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn execute(
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
-    let text = body::text(request, body).await?;
+    let text = body::text(body).await?;
     let calls = Call::parse_all(&text)?;
     let writes = calls.iter().filter(|call| !call.is_read()).count();
     let _writes = api

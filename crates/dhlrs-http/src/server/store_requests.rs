@@ -148,7 +148,7 @@ async fn write(
             return attachments::upload(api, &writer, body).await;
         }
         Method::DELETE => {}
-        _ => writer.body = body::text(request, body).await?,
+        _ => writer.body = body::text(body).await?,
     }
     let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
     let documents = DocumentWriter(&writer);

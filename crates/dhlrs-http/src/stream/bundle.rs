@@ -42,11 +42,10 @@ pub(crate) async fn open(
     body: Body,
 ) -> Result<Response, Failure> {
     parameters.only(&[])?;
-    let wanted: Vec<Wanted> =
-        serde_json::from_str(&body::text(request, body).await?).map_err(|error| {
-            Failure::bad_input(error)
-                .hint(r#"the body must be a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
-        })?;
+    let wanted: Vec<Wanted> = serde_json::from_str(&body::text(body).await?).map_err(|error| {
+        Failure::bad_input(error)
+            .hint(r#"the body must be a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
+    })?;
     if wanted.len() > SUBSCRIPTIONS_MAX {
         return Err(Failure::refused(
             RefusalKind::TooLarge,

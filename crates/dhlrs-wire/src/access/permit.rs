@@ -36,7 +36,10 @@ pub struct PermitPlace {
 
 /// The index and the words of each line that is neither empty nor a comment.
 pub fn words_of_lines(text: &str) -> impl Iterator<Item = (usize, SplitWhitespace<'_>)> {
-    let lines = text.lines().map(str::split_whitespace);
+    let lines = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .map(str::split_whitespace);
     lines.enumerate().filter(|(_, words)| {
         words
             .clone()

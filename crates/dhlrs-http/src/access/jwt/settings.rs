@@ -35,7 +35,7 @@ impl Settings {
     /// Relative paths are resolved against `folder`, or else the working directory.
     pub(super) fn parse(text: &str, folder: Option<&Path>) -> Result<Self, TokensError> {
         let mut settings = Self::default();
-        let lines = Vec::from_iter(text.lines());
+        let lines = Vec::from_iter(text.trim_start_matches('\u{feff}').lines());
         for (index, words) in words_of_lines(text) {
             let words = Vec::from_iter(words);
             let added = match words[..] {
