@@ -3,6 +3,7 @@
 //! A part is planned without any memory of the earlier parts, and can be sent again. Its new and changed bag nodes
 //! become one [`Edit::Merge`], which a replica can divide, and whose rows a store can skip one by one.
 
+mod layout;
 mod list;
 mod node;
 mod table;
@@ -14,9 +15,10 @@ use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, Bag, BagNode, Branch, Content, Edit, Label, Position, Row, Value};
 use dhlrs_path::Path;
 
+use self::layout::Layout;
 use self::node::FileNode;
 pub use self::node::label_by_key;
-pub use self::table::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name};
+pub use self::table::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, retyped};
 use crate::content::by_labels;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::files;
@@ -92,20 +94,25 @@ pub fn plan_import(
         attributes: shape_mark(part.is_list.then_some(Shape::List)),
         ..Row::bag(0, Label::new("top").map_err(invalid)?)
     };
+    let new = FileNode {
+        row: &top,
+        below,
+        starts: &part.starts,
+        unfinished: part.unfinished,
+    };
+    let layout = match (part.rules.form, old, new.children().next()) {
+        (ImportForm::Table { .. }, Some(table), Some(first)) => Layout::of(first.below, table),
+        _ => Layout::default(),
+    };
     let mut importer = Importer {
         rules: &part.rules,
+        layout,
         top: path,
         above: Vec::new(),
         rows: Vec::new(),
         moves: Vec::new(),
         removals_left: removals_max,
         plan: ImportPlan::default(),
-    };
-    let new = FileNode {
-        row: &top,
-        below,
-        starts: &part.starts,
-        unfinished: part.unfinished,
     };
     let replaces = part.rules.mode == ImportMode::Replace;
     importer.node(top.clone(), new, old, replaces)?;
@@ -114,6 +121,7 @@ pub fn plan_import(
 
 struct Importer<'a> {
     rules: &'a ImportRules,
+    layout: Layout,
     top: &'a Path<'static>,
     /// The labels of the open bags. The first is a placeholder for the top level.
     above: Vec<Label>,
@@ -409,6 +417,11 @@ impl Importer<'_> {
     ) -> Result<(), PlanError> {
         match old {
             Some(old) if self.is_table() => self.record(row, new, old),
+            None if self.is_table()
+                && let Some(below) = self.layout.record(&new.row.label, new.below) =>
+            {
+                self.node(row, FileNode::whole(new.row, &below), None, replaces)
+            }
             _ => self.node(row, new, old, replaces),
         }
     }

@@ -57,7 +57,7 @@ pub use error::{PlanError, PlanErrorKind};
 pub use files::{attached_hashes, blob_of};
 pub use import::{
     ImportPlan, LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, label_by_key,
-    plan_import,
+    plan_import, retyped,
 };
 pub use item_matcher::sources;
 pub use labels::{LabelSeed, RULES, first_label, label_of};

@@ -49,6 +49,8 @@ use crate::progress::Progress;
 /// The whole file is validated first. By default, it is then merged with the bag, batch by batch, so an interrupted
 /// import can be repeated. [`replace`](Self::replace), [`if_missing`](Self::if_missing) and
 /// [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
+/// So does an XML or typed file with lists, if the bag has content.
+///
 /// Objects are merged, and lists are replaced. An item that stays keeps its label.
 #[derive(Debug)]
 #[must_use = "nothing is imported without `read` or `read_file`"]

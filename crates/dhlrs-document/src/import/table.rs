@@ -24,8 +24,8 @@ const HASH_DIGITS: usize = 16;
 /// The number of bytes kept from the end of a user's file name.
 const NAME_BYTES_MAX: usize = 100;
 
-/// The number of stored records that determine the type of a column.
-const SAMPLED_RECORDS_MAX: usize = 64;
+/// The number of stored records that determine the type and the place of a column.
+pub(super) const SAMPLED_RECORDS_MAX: usize = 64;
 
 /// The cells of a row that no stored field has claimed, by their column.
 type Cells<'a> = BTreeMap<&'a str, &'a Row>;
@@ -106,7 +106,15 @@ pub(super) fn with_column_types<'a>(
 /// Returns a value of the type that a column has in the first stored records. `None`: it is empty or mixed there.
 fn column_sample(table: BagNode<'_>, column: &str) -> Option<Value> {
     let field = |record| {
-        stored_child(record, column).or_else(|| column.split('.').try_fold(record, stored_child))
+        let step = |bag, name: &str| {
+            let item = || {
+                marks::children(bag)
+                    .nth(name.parse().ok()?)
+                    .filter(|_| marks::is_marked_list(bag))
+            };
+            stored_child(bag, name).or_else(item)
+        };
+        stored_child(record, column).or_else(|| column.split('.').try_fold(record, step))
     };
     let fields = table.children().take(SAMPLED_RECORDS_MAX).filter_map(field);
     let values = fields
@@ -261,6 +269,14 @@ impl Importer<'_> {
             is_named |= has_column;
             field.pop();
         }
+        if !marks::is_marked_list(bag) {
+            let missing = self.layout.take_missing(bag, field, cells);
+            let top = Row::bag(0, bag.label().clone());
+            for new in FileNode::whole(&top, &missing).children() {
+                self.node(new.row.clone(), new, None, false)?;
+                is_named = true;
+            }
+        }
         Ok(is_named)
     }
 
@@ -277,10 +293,10 @@ impl Importer<'_> {
             Some(value) if !is_typed(self.rules, cell) => {
                 let text = cell_text(value, commas);
                 let is_file = exported_file_name(old.attributes()).as_ref() == Some(&text);
-                if is_file || text == cell_text(stored, commas) {
+                if is_file {
                     Some(stored.clone())
                 } else {
-                    edited(&text, stored, commas).or_else(|| cell.value.clone())
+                    retyped(&text, stored, commas).or_else(|| cell.value.clone())
                 }
             }
             value => value.clone(),
@@ -296,6 +312,15 @@ impl Importer<'_> {
     }
 }
 
+/// Reads a text from a file without types as the type of the stored value. `None`: it is no spelling of that type.
+#[must_use]
+pub fn retyped(text: &str, stored: &Value, has_decimal_comma: bool) -> Option<Value> {
+    if text == cell_text(stored, has_decimal_comma) {
+        return Some(stored.clone());
+    }
+    edited(text, stored, has_decimal_comma)
+}
+
 /// Reads an edited cell as the type of the stored value. `None`: an export does not write that type in this way.
 fn edited(text: &str, stored: &Value, has_decimal_comma: bool) -> Option<Value> {
     let number = text.replace(',', ".");
@@ -307,7 +332,8 @@ fn edited(text: &str, stored: &Value, has_decimal_comma: bool) -> Option<Value> 
             let list = Document::parse(text).ok()?.into_value();
             return list.filter(|list| list.as_list().is_some());
         }
-        Value::Bool(_) => Value::Bool(text.parse().ok()?),
+        // Spreadsheets save `TRUE` and `FALSE`.
+        Value::Bool(_) => return text.to_ascii_lowercase().parse().ok().map(Value::Bool),
         Value::Decimal(_) => Value::Decimal(number.parse().ok()?),
         Value::Int(_) | Value::Float(_) => number_from_json(&number).ok()?,
         _ => return None,
@@ -355,6 +381,6 @@ fn shown(column: &str, text: &str) -> Option<(Text, Document)> {
 }
 
 /// If the name of a generated column collides with a field name, an export prefixes it with underscores.
-fn is_column(cell: &Row, name: &str) -> bool {
+pub(super) fn is_column(cell: &Row, name: &str) -> bool {
     cell.label.trim_start_matches('_') == name
 }

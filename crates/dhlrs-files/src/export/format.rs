@@ -44,8 +44,9 @@ impl OutputFormat {
     pub fn of_file_name(file: impl AsRef<Path>) -> Result<Self, FileError> {
         let name = lower_name(Some(file.as_ref()));
         if let Some((_, extension @ ("xlsx" | "xls" | "ods" | "ini"))) = name.rsplit_once('.') {
-            let message =
-                format!("cannot write a .{extension} file; a spreadsheet can open a .csv file");
+            let message = format!(
+                "cannot write a .{extension} file; write .csv for a spreadsheet, or .toml for settings"
+            );
             return Err(FileError::unwritable(message));
         }
         Ok(of_extension(&name)

@@ -22,15 +22,23 @@ pub(super) fn text(document: &Document, format: OutputFormat) -> Result<String, 
         _ if is_env && (name.is_empty() || !name.chars().all(is_in_name)) => {
             Err(format!("{file} cannot hold the name {}", shown(name)))
         }
-        Document::Scalar(value) if !value.is_null() => Ok(if is_env {
-            format!("{}={}\n", name.as_str(), env_value(&value.to_string()))
-        } else {
-            format!(
-                "{}={}\n",
-                escaped(name, true),
-                escaped(&value.to_string(), false)
-            )
-        }),
+        Document::Scalar(value) if !value.is_null() => {
+            let text = value.to_string();
+            if !is_env {
+                return Ok(format!(
+                    "{}={}\n",
+                    escaped(name, true),
+                    escaped(&text, false)
+                ));
+            }
+            let text = env_value(&text).ok_or_else(|| {
+                format!(
+                    "{file} cannot hold {}, because programs would expand its value",
+                    shown(name)
+                )
+            })?;
+            Ok(format!("{}={text}\n", name.as_str()))
+        }
         _ => Err(format!(
             "{file} cannot hold {}, which is an object, a list or null",
             shown(name)
@@ -39,29 +47,27 @@ pub(super) fn text(document: &Document, format: OutputFormat) -> Result<String, 
     members.iter().map(line).collect()
 }
 
-fn env_value(text: &str) -> String {
+/// `None`: no spelling is literal for Compose, python-dotenv and a shell alike.
+fn env_value(text: &str) -> Option<String> {
     if text
         .chars()
         .all(|c| c.is_alphanumeric() || "_-.,:/@+=%".contains(c))
     {
-        return text.to_owned();
+        return Some(text.to_owned());
     }
     if !text.contains(['\'', '\\', '\n', '\r']) {
-        return format!("'{text}'");
+        return (!text.contains("${")).then(|| format!("'{text}'"));
     }
-    let escapes = [
-        ('\\', r"\\"),
-        ('"', "\\\""),
-        ('$', r"\$"),
-        ('\n', r"\n"),
-        ('\r', r"\r"),
-    ];
+    if text.contains(['$', '`']) {
+        return None;
+    }
+    let escapes = [('\\', r"\\"), ('"', "\\\""), ('\n', r"\n"), ('\r', r"\r")];
     let text = escapes
         .iter()
         .fold(text.to_owned(), |text, (plain, escape)| {
             text.replace(*plain, escape)
         });
-    format!("\"{text}\"")
+    Some(format!("\"{text}\""))
 }
 
 /// Writes only ASCII, which Java reads in each of its encodings.

@@ -280,6 +280,10 @@ impl TableWriter {
             for (column, cell) in &own {
                 cells[first + column] = cell;
             }
+            if cells.len() > 1 && cells == header {
+                let why = "a table cannot hold a record that equals its header, because an import skips such a row";
+                return Err(FileError::unwritable(why));
+            }
             self.style.write_row(out, cells.into_iter())?;
         }
         Ok(self.changes)

@@ -67,6 +67,12 @@ fn scalar(value: &Value) -> String {
     match value {
         Value::Float(number) if number.is_nan() => ".nan".to_owned(),
         Value::Float(number) if number.is_infinite() => text.replace("inf", ".inf"),
+        // YAML 1.1 requires a point, and a sign in the exponent.
+        Value::Float(_) if let Some((digits, power)) = text.split_once('e') => {
+            let point = if digits.contains('.') { "" } else { ".0" };
+            let sign = if power.starts_with('-') { "" } else { "+" };
+            format!("{digits}{point}e{sign}{power}")
+        }
         Value::Timestamp(_) => format!("!!timestamp {text}"),
         Value::Bytes(_) => format!("!!binary \"{text}\""),
         Value::Text(_) | Value::Decimal(_) => string(&text),

@@ -7,7 +7,7 @@ use dhlrs_bag::{
     Attributes, Bag, BagNode, Branch, Content, Edit, EditErrorKind, GuardedEdit, Precondition,
     Value, marks,
 };
-use dhlrs_document::{PlanErrorKind, plan_import};
+use dhlrs_document::{PlanErrorKind, plan_import, retyped};
 use dhlrs_node::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
@@ -286,6 +286,14 @@ impl Writer<'_> {
                 wanted = laid_over(emptied.into_iter().chain(file()), stored.clone())?;
             }
         }
+        if let Some((old, new)) = old
+            .zip(wanted.node(&held.top))
+            .filter(|_| held.is_plain_xml)
+        {
+            let mut edits = Vec::new();
+            keep_types(old, new, &mut edits);
+            wanted = laid_over(edits, wanted)?;
+        }
         // Most formats cannot express the attributes of the top bag node. In the root of a store, these attributes hold
         // the store's merge policies.
         let is_kept = |name: &str| match name {
@@ -403,6 +411,20 @@ fn laid_over(edits: impl IntoIterator<Item = Edit>, mut bag: Bag) -> Result<Bag,
         })?;
     }
     Ok(bag)
+}
+
+/// Collects the edits that give the texts of an XML file the stored types. The depth of a tree bounds the recursion.
+fn keep_types(old: BagNode<'_>, new: BagNode<'_>, edits: &mut Vec<Edit>) {
+    if let (Some(stored), Some(Value::Text(text))) = (old.value(), new.value())
+        && stored.as_text().is_none()
+    {
+        edits.extend(retyped(text, stored, false).map(|value| Edit::set(new.path(), value)));
+    }
+    for child in new.children() {
+        if let Some(old) = old.child(child.label()) {
+            keep_types(old, child, edits);
+        }
+    }
 }
 
 fn blob(node: BagNode<'_>) -> Option<&str> {

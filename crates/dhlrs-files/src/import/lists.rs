@@ -29,10 +29,11 @@ pub(super) fn empty_shared_lists(
         edits.push(Edit::SetAttributes { path, attributes });
         return Ok(());
     }
-    let children = ours
-        .children()
-        .chain(theirs.children())
-        .take_while(|_| is_xml);
+    // Without the attribute, `phone_2` alone is a field of its own.
+    let proves_series =
+        |node: &BagNode<'_>| node.attribute(ROOT_NAME).is_some() || node.label().ends_with("_1");
+    let children = ours.children().chain(theirs.children());
+    let children = children.take_while(|_| is_xml).filter(proves_series);
     let mut repeated = BTreeSet::from_iter(children.filter_map(series_of));
     repeated.retain(|name| ours.is_bag() && theirs.child(name).is_some());
     let is_item = |node: BagNode<'_>| repeated.contains(series_of(node).unwrap_or(node.label()));
@@ -66,7 +67,9 @@ pub(super) fn repeated_name<'a>(
     is_sibling: impl FnOnce(&str) -> bool,
 ) -> Option<&'a str> {
     let (name, number) = label.rsplit_once('_')?;
-    number.parse::<u64>().ok()?;
+    if !marks::is_number(number) || number.starts_with('0') {
+        return None;
+    }
     let tag = attributes.get(ROOT_NAME).and_then(Value::as_text);
     tag.map_or_else(|| is_sibling(name), |tag| tag == name)
         .then_some(name)

@@ -93,8 +93,9 @@ impl FileReader<'_> {
         mut progress: Progress,
     ) -> Result<(), FormatError> {
         let options = self.options;
-        progress.total = Some(input.seek(io::SeekFrom::End(0)).map_err(FormatError::io)?);
-        let mut text = from_start(&mut input, options, None)?;
+        let bytes = input.seek(io::SeekFrom::End(0)).map_err(FormatError::io)?;
+        progress.total = Some(bytes);
+        let mut text = from_start(&mut input, bytes, options, None)?;
         let beginning = text.beginning().map_err(FormatError::io)?;
         let form = form::form(options, beginning)?;
         // Refuse to replace from an empty file, so that a failed download cannot empty the bag. A merging import treats
@@ -123,7 +124,7 @@ impl FileReader<'_> {
                 ImportForm::Table { has_decimal_comma },
                 table.typed_columns(),
             );
-            let text = from_start(&mut input, options, Some(progress))?;
+            let text = from_start(&mut input, bytes, options, Some(progress))?;
             let items = table.items(
                 table_reader(text, options, separator, header_line),
                 self.doubts,
@@ -151,7 +152,7 @@ impl FileReader<'_> {
             _ => Piece::Plain(ImportForm::Document, Vec::new()),
         };
         let mut cutter = Cutter::new(self.to_writer, piece);
-        let text = from_start(&mut input, options, Some(progress))?;
+        let text = from_start(&mut input, bytes, options, Some(progress))?;
         with_items(form, options, text, &mut Doubts::default(), &mut |items| {
             cutter.cut(items)
         })?;
@@ -165,12 +166,15 @@ impl FileReader<'_> {
     }
 }
 
+/// Reads only the first `bytes`, so that both readings of a growing file see the same rows.
 fn from_start<'a>(
     input: &'a mut (impl Read + Seek),
+    bytes: u64,
     options: &ImportOptions,
     progress: Option<Progress>,
 ) -> Result<Utf8Reader<CountingReader<'a>>, FormatError> {
     input.rewind().map_err(FormatError::io)?;
+    let input = (input as &mut dyn Read).take(bytes);
     let progress = progress.unwrap_or_default();
     Ok(Utf8Reader::new(
         CountingReader { input, progress },
@@ -260,7 +264,7 @@ fn with_items(
 }
 
 struct CountingReader<'a> {
-    input: &'a mut dyn Read,
+    input: io::Take<&'a mut dyn Read>,
     progress: Progress,
 }
 

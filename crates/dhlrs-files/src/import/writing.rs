@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use dhlrs_bag::document::{Action, ImportPart};
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Attributes, BRANCH_NODES_MAX, Content, Edit, GuardedEdit};
+use dhlrs_bag::{Attributes, BRANCH_NODES_MAX, Bag, Branch, Content, Edit, GuardedEdit};
+use dhlrs_document::check_dotted;
 use dhlrs_node::{StoreHandle, WriteBuilder};
-use dhlrs_path::Path;
+use dhlrs_path::{Dotted, Path};
 use dhlrs_wire::{Refusal, RefusalKind, View, WriteOutcome};
 use tokio::sync::mpsc;
 
@@ -20,6 +21,7 @@ use crate::expiry::ExpiryReader;
 use crate::export::root_name;
 use crate::note::ambiguities::Doubts;
 use crate::note::counted;
+use crate::stored::unfit;
 
 /// The maximum number of batches that are read ahead of the batch being written.
 const BATCHES_AHEAD_MAX: usize = 2;
@@ -138,12 +140,22 @@ async fn in_labels(
         .rev()
         .take_while(|_| path.query().is_none())
     {
-        let read = store.get(path.head(depth).into_owned()).view(View::Stored);
+        // The store checks dotted text against its labels.
+        let is_dotted = path.is_dotted() && depth == path.depth();
+        let read = store
+            .get(path.head(depth).into_owned().dotted(is_dotted))
+            .view(View::Stored);
         let row = match read.timeout(options.timeout).await {
             Ok(Some(found)) => found.row,
             Ok(None) => continue,
-            // A caller that may not read may still write, and the write reports any other error.
-            Err(_) => break,
+            // A caller that may not read may still write.
+            Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => break,
+            Err(cause) => {
+                return Err(FileError::of(
+                    FileErrorKind::ImportWrite(cause.kind()),
+                    cause,
+                ));
+            }
         };
         let missing = path.tail(path.depth() - depth);
         if !missing.is_root() && Shape::of(&row.attributes) == Some(Shape::List) {
@@ -154,10 +166,24 @@ async fn in_labels(
         }
         let has_items =
             row.children > 0 || row.value.is_some_and(|value| value.as_list().is_some());
-        return Ok((
-            Path::parse(&row.name)?.join(&missing)?,
-            has_items && missing.is_root(),
-        ));
+        let existing = Path::parse(&row.name)?.into_owned();
+        let labelled = existing.join(&missing)?;
+        let mut known = Bag::new();
+        let branch = Branch::new();
+        known
+            .edit(Edit::Merge {
+                path: existing,
+                branch,
+            })
+            .map_err(unfit)?;
+        check_dotted(
+            &known,
+            &labelled.clone().dotted(path.is_dotted()),
+            &[],
+            true,
+        )
+        .map_err(dhlrs_node::Error::from)?;
+        return Ok((labelled, has_items && missing.is_root()));
     }
     Ok((path.clone(), false))
 }

@@ -93,3 +93,36 @@ async fn cells_lose_their_spaces_only_below_a_header_that_has_some() {
         );
     }
 }
+
+#[tokio::test]
+async fn new_rows_and_cells_get_the_shape_of_the_stored_records() {
+    let (_node, stores) = both_kinds().await;
+    let ana = json!({"on": true, "addr": {"city": "A"}, "lines": [{"n": 1}, {"n": 2}]});
+    let stored =
+        json!({"ana": ana, "eve": {"on": true, "addr": {"zip": "X"}}, "kim": {"on": true}});
+    let file = "label,on,addr.city,lines.0.n,lines.1.n,addr.zip\n\
+                eve,FALSE,E,,,X\nkim,TRUE,K,5,,\nbob,FALSE,B,3,,Y\n";
+    for store in &stores {
+        store.set_from("d", &stored).await.unwrap();
+        read(Import::new(store, "d").key("label"), file).await;
+        let wanted = json!({
+            "ana": ana,
+            "eve": {"on": false, "addr": {"zip": "X", "city": "E"}},
+            "kim": {"on": true, "addr": {"city": "K"}, "lines": [{"n": 5}]},
+            "bob": {"on": false, "addr": {"city": "B", "zip": "Y"}, "lines": [{"n": 3}]},
+        });
+        assert_eq!(shown(store, "d").await, wanted);
+    }
+}
+
+#[tokio::test]
+async fn an_import_refuses_a_path_with_two_readings() {
+    let (_node, [store, _]) = both_kinds().await;
+    store.set(["d", "1.10"], 1).await.unwrap();
+    for path in ["d.1.10", "d.ana@example.org", "new.ana@example.org"] {
+        let import = Import::new(&store, path).read(&b"role: admin\n"[..]);
+        let error = import.await.unwrap_err().to_string();
+        assert!(error.contains("two readings"), "{error}");
+    }
+    assert_eq!(shown(&store, "").await, json!({"d": {"1.10": 1}}));
+}

@@ -65,3 +65,27 @@ async fn repeated_elements_keep_their_name_without_the_first() {
     let xml = text(&store, "d", OutputFormat::Xml).await;
     assert!(xml.ends_with("<d>\n<host>b</host>\n</d>\n"), "{xml}");
 }
+
+#[tokio::test]
+async fn an_element_leaves_the_fields_that_only_look_like_its_repeats() {
+    let (_node, [store, _]) = both_kinds().await;
+    let stored = json!({"phone": "1", "phone_2": "2", "phone_01": "3"});
+    store.set_from("d", &stored).await.unwrap();
+    read(Import::new(&store, "d"), "<d><phone>9</phone></d>").await;
+    let wanted = json!({"phone": "9", "phone_2": "2", "phone_01": "3"});
+    assert_eq!(shown(&store, "d").await, wanted);
+}
+
+#[tokio::test]
+async fn an_xml_file_keeps_the_stored_types() {
+    let (_node, stores) = both_kinds().await;
+    let stored = json!({"age": 30, "on": true, "roles": ["x", "y"], "boss": null, "zip": "01"});
+    for store in &stores {
+        store.set_from("d", &stored).await.unwrap();
+        let file = text(store, "d", OutputFormat::Xml).await;
+        read(Import::new(store, "d"), &file).await;
+        assert_eq!(shown(store, "d").await, stored);
+        read(Import::new(store, "d"), &file.replace("30", "31")).await;
+        assert_eq!(shown(store, "d").await["age"], 31);
+    }
+}

@@ -174,7 +174,7 @@ async fn law(name: &str, is_typed: bool) {
             );
         }
     }
-    assert!(written > seeds / 10, "only {written} exports were written");
+    assert!(written > seeds / 20, "only {written} exports were written");
 }
 
 macro_rules! laws {
@@ -206,7 +206,7 @@ laws! {
 #[tokio::test]
 async fn each_format_is_written_as_people_write_it() {
     let (_node, [store, _]) = both_kinds().await;
-    let data = json!({"flat": {"HOST": "db", "PORT": 5432, "PASS": "a$b", "TIP": "it's ä"}, "list": [{"id": 1, "tags": ["a", "no"]}, {"id": 2}]});
+    let data = json!({"flat": {"HOST": "db", "PORT": 5432, "PASS": "a$b", "TIP": "it's ä"}, "list": [{"id": 1, "tags": ["a", "no"]}, {"id": 2}], "floats": [1e-7, 1.5e16]});
     store.set_from("d", &data).await.unwrap();
     for (path, format, wanted) in [
         (
@@ -219,6 +219,7 @@ async fn each_format_is_written_as_people_write_it() {
             OutputFormat::Properties,
             "HOST=db\nPORT=5432\nPASS=a$b\nTIP=it's \\u00e4\n",
         ),
+        ("d.floats", OutputFormat::Yaml, "- 1.0e-7\n- 1.5e+16\n"),
         (
             "d.list",
             OutputFormat::Jsonl,
@@ -240,8 +241,12 @@ async fn a_format_refuses_the_data_that_it_cannot_hold() {
     for (data, format, cause) in [
         (json!({"a": {"b": 1}}), OutputFormat::Env, "`a`"),
         (json!({"a b": 1}), OutputFormat::Env, "`a b`"),
+        (json!({"a": "it's `id`"}), OutputFormat::Env, "expand"),
+        (json!({"a": "it's $5"}), OutputFormat::Env, "expand"),
+        (json!({"a": "${HOME}"}), OutputFormat::Env, "expand"),
         (json!({"a": null}), OutputFormat::Properties, "`a`"),
         (json!({"a": {"b": 1}}), OutputFormat::Jsonl, "only a list"),
+        (json!([{"a": "a", "b": "b"}]), OutputFormat::Csv, "header"),
         (json!([1]), OutputFormat::Toml, "TOML"),
         (json!({"a": [null]}), OutputFormat::Toml, "TOML"),
         (json!(1), OutputFormat::Yaml, "single value"),

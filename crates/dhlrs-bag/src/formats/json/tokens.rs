@@ -9,9 +9,9 @@ use crate::Text;
 /// levels.
 pub const JSON_DEPTH_MAX: usize = 256;
 
-/// The maximum size of an unescaped string in bytes. This is enough for a 256 KiB value, even if the value is in base64
+/// The maximum size of an unescaped string in bytes. This is enough for a 500 KiB value, even if the value is in base64
 /// or TYTX has escaped every byte.
-pub const JSON_STRING_BYTES_MAX: usize = 2 * 1024 * 1024;
+pub const JSON_STRING_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 const NUMBER_BYTES_MAX: usize = 1024;
 const BLOCK_BYTES_MIN: usize = 1024;

@@ -32,10 +32,10 @@ use crate::{
 };
 
 /// The maximum size in bytes of one tag, with its attributes, or of one run of text.
-pub const XML_EVENT_BYTES_MAX: usize = 2 * 1024 * 1024;
+pub const XML_EVENT_BYTES_MAX: usize = 3 * 1024 * 1024;
 
-// The maximum number of bytes of all the text in one element. A value of 256 KiB fits with every byte escaped.
-const TEXT_BYTES_MAX: usize = 2 * 1024 * 1024;
+// The maximum number of bytes of all the text in one element. A value of 500 KiB fits with every byte escaped.
+const TEXT_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// The meaning of the root element of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
