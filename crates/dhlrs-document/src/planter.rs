@@ -17,7 +17,7 @@ use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::{UniqueLabels, key_label};
 use crate::planted::{Planted, PlantedContent};
 use crate::scalars::with_stored_type;
-use crate::seen::{Seen, reads_as};
+use crate::seen::{Seen, is_opaque, reads_as};
 use crate::{Context, files, item_matcher};
 
 /// The maximum number of stored bag nodes that a store compares with a document. The comparison occupies the store's
@@ -277,7 +277,10 @@ impl<'a> Planter<'a> {
             if is_implied {
                 continue;
             }
-            let mut child = self.node(label, member, shown.filter(|node| !node.is_overlay()))?;
+            let mut child = match shown.filter(|node| !node.is_overlay()) {
+                Some(old) if seen.is_none() && is_opaque(old) => self.keep(label, old),
+                old => self.node(label, member, old)?,
+            };
             if key.as_str() != child.label.as_str() {
                 child.mark(marks::KEY, key.clone());
             }

@@ -24,16 +24,22 @@ pub(crate) fn reads_as(node: BagNode<'_>, document: &Document) -> bool {
                 nodes
                     .into_iter()
                     .zip(items)
-                    .all(|(node, item)| reads_as(node, item))
+                    .all(|(node, item)| is_opaque(node) || reads_as(node, item))
             }),
         (None, Document::Object(members)) if node.len() == members.len() as u64 => {
             node.children().zip(members).all(|(child, (key, member))| {
                 marks::key_of(child.label(), child.attributes()) == key.as_str()
-                    && reads_as(child, member)
+                    && (is_opaque(child) || reads_as(child, member))
             }) && marks::items(node).is_none()
         }
         _ => false,
     }
+}
+
+/// Whether only a reader sees the result of the bag node's resolver, so that any part of a document may be that result.
+pub(crate) fn is_opaque(node: BagNode<'_>) -> bool {
+    node.resolver()
+        .is_some_and(|resolver| resolver.read_only || node.is_overlay())
 }
 
 /// Pairs bag nodes with the parts of `document`.

@@ -102,8 +102,14 @@ impl Formula {
             true => (SortOrder::default(), nodes),
             false => SortOrder::split(nodes),
         };
+        // Any reader can send a filter, so its budget is smaller than that of a rule set.
+        let regex_bytes = if allows_large_regexes {
+            crate::REGEX_BYTES_MAX
+        } else {
+            0
+        };
         let expressions =
-            crate::check::formulas::check(text, &nodes, &fields, are_tests, allows_large_regexes)?;
+            crate::check::formulas::check(text, &nodes, &fields, are_tests, regex_bytes)?;
         let mut size_steps = 0;
         for expression in &expressions {
             expression.visit(&mut |part| {

@@ -31,7 +31,7 @@ pub const REGEX_BYTES_MAX: usize = 16 << 20;
 /// A regular expression that needs more bytes is large. Each repetition of `\w` needs about 50 KiB.
 pub(crate) const SMALL_REGEX_BYTES_MAX: usize = 256 << 10;
 
-/// The maximum memory of the large regular expressions of a rule set or an expression, in bytes.
+/// The maximum memory of the large regular expressions of a rule set or a check, in bytes.
 pub const LARGE_REGEXES_BYTES_MAX: usize = 128 << 20;
 
 /// The maximum number of distinct regular expressions in a rule set.

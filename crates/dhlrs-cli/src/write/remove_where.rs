@@ -57,9 +57,14 @@ pub(crate) async fn remove(
                 hit.path.to_string()
             }
         };
-        return print_all(search.for_removal(), line, json, out)
-            .await
-            .map(|_| Exit::Done);
+        return print_all(
+            search.for_removal().await.map_err(refused)?,
+            line,
+            json,
+            out,
+        )
+        .await
+        .map(|_| Exit::Done);
     }
     let removed = search
         .remove_with_reason(args.reason.as_deref())

@@ -130,11 +130,16 @@ impl SearchBuilder {
         self.with(|search| search.is_shallow = true)
     }
 
-    /// Finds the records that [`remove`](Self::remove) would remove, without their descendants.
+    /// Returns a search for the records that [`remove`](Self::remove) would remove, without their descendants. It fails
+    /// if the store would refuse the removal.
     #[doc(hidden)]
-    pub fn for_removal(self) -> Self {
-        self.shallow()
-            .with(|search| search.purpose = SearchPurpose::Removal)
+    pub async fn for_removal(self) -> Result<Self, Error> {
+        let search = self
+            .shallow()
+            .with(|search| search.purpose = SearchPurpose::Removal);
+        // The store checks all matches of a counted search. Without any record in the result, it would skip the sort.
+        search.clone().counted().limit(1).ask().await?;
+        Ok(search)
     }
 
     /// Lets a local store return [`Hits::json_rows`] instead of records.

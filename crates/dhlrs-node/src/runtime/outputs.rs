@@ -188,7 +188,10 @@ impl Driver {
                 flight,
                 call,
             } => {
-                let refused = self.resolvers.start(&self.clock, store, flight, call);
+                let running = self.watchdog.reads.clone();
+                let refused = self
+                    .resolvers
+                    .start(&self.clock, store, flight, call, running);
                 self.state.results.extend(refused);
             }
             Output::CancelResolve { store, flight } => self.resolvers.cancel(store, flight),

@@ -47,6 +47,7 @@ impl ResolverTasks {
         store: StoreName,
         flight: FlightId,
         call: Call,
+        running: Arc<()>,
     ) -> Option<Input> {
         let refuse = |kind, message: &str| {
             let result = Err(ResolveError::new(kind, message));
@@ -70,7 +71,10 @@ impl ResolverTasks {
         let deadline = clock.at(call.deadline_ms);
         let name = call.resolver.clone();
         // Call the resolver inside the task, so that even a panic before its first `await` is confined to the task.
-        let task = self.tasks.spawn(run(code, call, name, deadline));
+        let task = self.tasks.spawn(async move {
+            let _running = running;
+            run(code, call, name, deadline).await
+        });
         self.of_task.insert(task.id(), (store.clone(), flight));
         self.running.insert((store, flight), task);
         None

@@ -23,7 +23,7 @@ pub(crate) struct Watchdog {
     turn: Arc<Mutex<Turn>>,
     times: Arc<TurnTimes>,
     hearts: Arc<Mutex<BTreeMap<LinkId, Heart>>>,
-    /// Each running read of a worker thread holds a clone.
+    /// Each running resolver, and each running read of a worker thread, holds a clone.
     pub(crate) reads: Arc<()>,
     /// `None`: the driver is idle.
     stopwatch: Option<Stopwatch>,

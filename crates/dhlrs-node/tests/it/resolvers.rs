@@ -222,3 +222,55 @@ async fn a_derived_value_is_read_and_watched_from_elsewhere_and_never_stored() {
     assert_eq!(value(&here, "double").await, None);
     node.shutdown().await;
 }
+
+/// A node whose resolver `name` returns "Ada", and fails at a path that ends in `down`.
+async fn with_names() -> Node {
+    let resolve = |call: dhlrs_resolver::Call| async move {
+        if call.path.as_str().ends_with("down") {
+            return Err(ResolveError::new(ResolveErrorKind::Failed, "down"));
+        }
+        Ok(Content::Value("Ada".into()))
+    };
+    let node = Mesh::default().owner("here");
+    start(node.resolver("name", ResolverOptions::default(), resolve)).await
+}
+
+#[tokio::test]
+async fn a_record_that_is_read_and_saved_keeps_its_read_only_resolver() {
+    let node = with_names().await;
+    let here = store(&node, "here");
+    let resolver = named("name").map(|name| ResolverRef {
+        read_only: true,
+        ..name
+    });
+    here.set_resolver("order.buyer", resolver.clone())
+        .await
+        .unwrap();
+    let mut order: serde_json::Value = here.get_into("order").await.unwrap().unwrap();
+    assert_eq!(order["buyer"], "Ada");
+    order["paid"] = true.into();
+    here.set_from("order", &order).await.unwrap();
+    let buyer = here
+        .get("order.buyer")
+        .view(dhlrs_wire::View::Stored)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        buyer.row.resolver.as_ref().map(|own| own.read_only),
+        Some(true)
+    );
+    assert_eq!(value(&here, "order.paid").await, Some(true.into()));
+}
+
+#[tokio::test]
+async fn a_follower_runs_no_resolver_below_its_path() {
+    let node = with_names().await;
+    let here = store(&node, "here");
+    here.set_resolver("order.down", named("name"))
+        .await
+        .unwrap();
+    let mut orders = here.follow::<serde_json::Value>("order").await.unwrap();
+    let order = orders.next().await.unwrap().unwrap();
+    assert_eq!(order, Some(serde_json::json!({"down": null})));
+}

@@ -5,7 +5,7 @@ use regex::RegexBuilder;
 
 use super::{Checked, Checker, has};
 use crate::{
-    FieldKind, LARGE_REGEXES_BYTES_MAX, MISTAKES_MAX, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
+    FieldKind, MISTAKES_MAX, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
     expression::{Expression, Field, Fractional, Pattern},
     limits::SMALL_REGEX_BYTES_MAX,
     rules::{Condition, Holds, MatchedFact, Test},
@@ -361,7 +361,7 @@ impl Checker<'_> {
             }
             Err(regex::Error::CompiledTooBig(_)) => {
                 let message = format_args!(
-                    "this regular expression compiles to more than {REGEX_BYTES_MAX} bytes, or all of them to more than {LARGE_REGEXES_BYTES_MAX}; use fewer repetitions, or `[a-z]` instead of `\\w`"
+                    "this regular expression compiles to more than {REGEX_BYTES_MAX} bytes, or the large ones together exceed their limit; use fewer repetitions, or `[a-z]` instead of `\\w`"
                 );
                 self.wrong(MistakeKind::Limit, pattern.at, message)
             }

@@ -16,13 +16,11 @@ pub(crate) fn check(
     nodes: &[Node],
     fields: &BTreeSet<String>,
     are_tests: bool,
-    allows_large_regexes: bool,
+    large_regex_bytes: usize,
 ) -> Checked<Vec<Expression>> {
     let mut checker = Checker::new(text, Use::Alone);
     checker.is_formula = true;
-    if !allows_large_regexes {
-        checker.large_regex_bytes = 0;
-    }
+    checker.large_regex_bytes = large_regex_bytes;
     let fields = fields.iter().map(|name| FactField {
         name: Text::new(name),
         kind: FieldKind::Any,

@@ -167,6 +167,21 @@ impl RecordField {
         value
     }
 
+    /// Whether a resolver without a cached value provides the field.
+    pub fn is_unresolved(&self, record: BagNode<'_>) -> bool {
+        let mut node = record;
+        for step in &self.field.path.steps {
+            match dhlrs_bag::marks::child(node, step) {
+                Some(child) => node = child,
+                None => break,
+            }
+        }
+        self.field.path.attribute.is_none()
+            && node.resolver().is_some()
+            && !node.has_overlay()
+            && node.value() == Some(&Value::Null)
+    }
+
     /// Returns the path of the field within a record.
     pub fn path(&self) -> &str {
         &self.field.name

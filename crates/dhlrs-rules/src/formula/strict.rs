@@ -20,7 +20,13 @@ impl Tests {
     pub(super) fn parse(text: &str, subject: Subject) -> Result<Self, Mistake> {
         let (nodes, fields) = parse(text, &Attributes::new(), subject)?;
         Ok(Self {
-            all: Expression::All(check::formulas::check(text, &nodes, &fields, true, true)?),
+            all: Expression::All(check::formulas::check(
+                text,
+                &nodes,
+                &fields,
+                true,
+                crate::LARGE_REGEXES_BYTES_MAX,
+            )?),
             fields: fields.into_iter().collect(),
         })
     }

@@ -56,6 +56,7 @@ pub(crate) struct WaitingRead {
 #[derive(Debug)]
 struct Progress {
     id: RequestId,
+    timeout_ms: u64,
     deadline_ms: u64,
     /// The resolver results that the read has received, so that it calls no resolver twice.
     had: BTreeMap<Slot, Arc<Content>>,
@@ -67,6 +68,7 @@ impl Progress {
     fn new(now: Time, id: RequestId, timeout_ms: u64) -> Self {
         Self {
             id,
+            timeout_ms,
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             had: BTreeMap::new(),
             readers: BTreeSet::new(),
@@ -411,6 +413,12 @@ impl Resolving<'_> {
             } else if !waiting.progress.readers.is_empty() {
                 self.waiting.reads.insert(id, waiting);
             } else if let Some(read) = waiting.read {
+                // A document with many resolvers gets its timeout for each batch.
+                let progress = &mut waiting.progress;
+                if progress.had.len() >= READ_FLIGHTS_MAX {
+                    progress.deadline_ms = now.monotonic_ms.saturating_add(progress.timeout_ms);
+                    out.push(Output::Prolonged(id));
+                }
                 self.go_on_reading(now, waiting.caller, *read, waiting.progress, out);
             } else {
                 let result = Ok(Reply::Done);

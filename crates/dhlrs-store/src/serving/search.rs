@@ -229,7 +229,7 @@ impl Searches {
             }
             let shortcuts = self.shortcuts(&state.published.tree, &asked);
             let search = asked.search.clone();
-            let lazy = LazyFields::of(state, &search.pattern);
+            let lazy = LazyFields::of(state, &search.pattern).with_materialised(state);
             let search =
                 Box::new(move || scan::run(&tree, &shortcuts, lazy, &search, timestamp(now)));
             self.note_running(state, asked);
@@ -271,8 +271,10 @@ impl Searches {
         if asked.search.purpose == SearchPurpose::Removal || !bag.is_some_and(|bag| bag.is_bag()) {
             return Shortcuts::default();
         }
+        let mut indexes = self.indexes.of(&asked.search.pattern);
+        indexes.retain(|index| index.unresolved == 0);
         Shortcuts {
-            indexes: self.indexes.of(&asked.search.pattern),
+            indexes,
             matches: asked.token.and_then(|token| self.live.matches(token)),
         }
     }

@@ -358,6 +358,8 @@ fn a_document_has_more_resolved_values_than_a_store_has_calls_in_flight() {
         let result = Ok(call.path.last().unwrap().to_string().into());
         bench.handle(Input::Resolved { flight, result });
         calls += 1;
+        // All calls together take longer than the read's timeout, but no batch does.
+        bench.pass_ms(10);
     }
     let rows = page(bench.answer(id).unwrap().unwrap()).rows;
     let resolved = rows

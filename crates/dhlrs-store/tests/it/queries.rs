@@ -232,3 +232,34 @@ fn an_index_does_not_hide_a_value_that_is_not_resolved() {
     crate::bindings::resolve(&mut bench, "p.a", crate::bindings::branch());
     assert!(ask(&mut bench).is_ok());
 }
+
+#[test]
+fn an_index_does_not_hide_a_field_with_its_own_resolver() {
+    let mut bench = Bench::in_memory();
+    index(&mut bench.store, "q.*", &["n"]);
+    bench.set("q.a.n", 1);
+    let ask = |bench: &mut Bench, resolver| {
+        let path = crate::bench::path("q.b.n");
+        bench
+            .write(vec![
+                dhlrs_bag::Edit::SetResolver {
+                    path,
+                    resolver,
+                    content: None,
+                    attributes: None,
+                    position: None,
+                }
+                .into(),
+            ])
+            .unwrap();
+        let (mut asker, search) = (Asker::default(), search("q.*", "n == 1", None));
+        let id = asker.send(&mut bench.store, Request::Search(Box::new(search)));
+        asker.answer(&mut bench.store, id)
+    };
+    let resolver = dhlrs_bag::ResolverRef::new(dhlrs_bag::Name::new("count").unwrap());
+    assert_eq!(
+        ask(&mut bench, Some(resolver)).unwrap_err().kind(),
+        RefusalKind::Invalid
+    );
+    assert!(ask(&mut bench, None).is_ok());
+}

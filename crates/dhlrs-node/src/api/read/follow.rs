@@ -270,7 +270,12 @@ impl Follower {
     /// and its answer would wake the follower in an endless loop. If the value has vanished, the cache may only have
     /// dropped it, so the resolver is asked once.
     async fn read(&mut self, is_resolved: bool) -> Result<RowStream, Error> {
-        let read = || self.handle.read_whole(&self.path, self.timeout);
+        // The resolvers below the path do not run, because each change would run them all again.
+        let read = || {
+            self.handle
+                .read_whole(&self.path, self.timeout)
+                .view(View::Listing)
+        };
         let has_value = |rows: &RowStream| {
             rows.peek()
                 .is_some_and(|top| top.value != Some(Value::Null))

@@ -34,9 +34,7 @@ impl SearchBuilder {
     /// Like [`remove`](Self::remove), with a reason for each of its writes.
     #[doc(hidden)]
     pub async fn remove_with_reason(self, reason: Option<&str>) -> Result<Removed, Error> {
-        let (mut removed, mut search) = (Removed::default(), self.clone().for_removal());
-        // The store checks all matches of a counted search. Without any record in the result, it would skip the sort.
-        search.clone().counted().limit(1).ask().await?;
+        let (mut removed, mut search) = (Removed::default(), self.clone().for_removal().await?);
         let mut left = self.limit.unwrap_or(usize::MAX);
         let mut page = SEARCH_RECORDS_MAX;
         while left > 0 {

@@ -30,6 +30,8 @@ pub struct IndexedField {
 pub(super) struct Index {
     pub(super) declared: Arc<IndexedField>,
     pub(super) entries: Entries,
+    /// The number of records whose field has a resolver and no cached value. The index would skip them.
+    pub(super) unresolved: usize,
 }
 
 impl IndexedField {
@@ -73,9 +75,17 @@ impl Index {
     pub(super) fn new(declared: Arc<IndexedField>, tree: &Tree) -> Self {
         let mut field = RecordField::new(&declared.field);
         let bag = tree.node(&declared.pattern.literal_prefix());
-        let records = bag.iter().flat_map(BagNode::children);
-        let entries = Entries::new(records.map(|record| entry(&mut field, record)).collect());
-        Self { declared, entries }
+        let mut unresolved = 0;
+        let entries = bag.iter().flat_map(BagNode::children).map(|record| {
+            unresolved += usize::from(field.is_unresolved(record));
+            entry(&mut field, record)
+        });
+        let entries = Entries::new(entries.collect());
+        Self {
+            declared,
+            entries,
+            unresolved,
+        }
     }
 
     pub(super) fn rebuild(&mut self, tree: &Tree) {
@@ -96,7 +106,12 @@ impl Index {
         }
         let mut field = RecordField::new(&self.declared.field);
         for path in touched.records.values() {
-            let [old, new] = trees.map(|tree| Some(entry(&mut field, tree.node(path)?)));
+            let records = trees.map(|tree| tree.node(path));
+            let [was_unresolved, is_unresolved] =
+                records.map(|record| record.is_some_and(|record| field.is_unresolved(record)));
+            self.unresolved += usize::from(is_unresolved);
+            self.unresolved = self.unresolved.saturating_sub(was_unresolved.into());
+            let [old, new] = records.map(|record| Some(entry(&mut field, record?)));
             if matches!((&old, &new), (Some(old), Some(new)) if old.value == new.value) {
                 continue;
             }

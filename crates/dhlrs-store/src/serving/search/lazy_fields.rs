@@ -31,9 +31,17 @@ impl LazyFields {
             .any(|binding| binding.pattern().intersects_subtree(&prefix))
         {
             fields.bindings = bindings.clone();
-            fields.materialised = state.head.materialised.clone();
         }
         fields
+    }
+
+    /// Adds the materialised bag nodes. Only a search for which [`may_provide`](Self::may_provide) holds needs them, and
+    /// such a search never runs inline.
+    pub(super) fn with_materialised(mut self, state: &State) -> Self {
+        if !self.bindings.is_empty() {
+            self.materialised = state.head.materialised.clone();
+        }
+        self
     }
 
     /// Whether a binding may provide a field of the formula. An index would skip the records that lack its value.
