@@ -93,9 +93,10 @@ fn behind_the_command(words: Vec<OsString>, mut command: &clap::Command) -> Vec<
     let option_of = |word: &str| {
         let name = word.strip_prefix("--").unwrap_or_default();
         let name = name.split_once('=').map_or(name, |(name, _)| name);
-        options
-            .get_arguments()
-            .find(|arg| arg.get_long() == Some(name))
+        options.get_arguments().find(|arg| {
+            arg.get_long() == Some(name)
+                || arg.get_all_aliases().is_some_and(|all| all.contains(&name))
+        })
     };
     let mut words = words.into_iter();
     let mut front: Vec<OsString> = words.next().into_iter().collect();

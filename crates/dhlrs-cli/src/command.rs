@@ -110,7 +110,7 @@ pub enum Command {
     /// Writes a value or an attribute, and prints the revision
     #[command(after_help = examples::SET, aliases = ["put", "write"])]
     Set(SetArgs),
-    /// Increments a counter and prints the revision; concurrent increments add up
+    /// Increments a counter and prints the sum; concurrent increments add up
     #[command(after_help = examples::ADD)]
     Add(AddArgs),
     /// Appends a child with a generated, unique label, and prints its path
@@ -155,7 +155,7 @@ pub enum Command {
     /// Imports a JSON, JSON Lines, YAML, TOML, CSV, TSV, XML, .env or .properties file into a bag
     #[command(after_help = examples::IMPORT, alias = "load")]
     Import(ImportArgs),
-    /// Exports a bag as JSON, XML or CSV
+    /// Exports a bag as JSON, YAML, TOML, XML, a table or settings
     #[command(after_help = examples::EXPORT, alias = "dump")]
     Export(ExportArgs),
     /// Prints your public key; creates the key pair on first use

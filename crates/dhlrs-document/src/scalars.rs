@@ -77,8 +77,8 @@ pub(crate) fn untyped_plain(
     if keeps_text {
         return Ok(Some(Value::from(&*spelling)));
     }
-    if let (Some(Value::Decimal(_)), Ok(decimal)) = (stored, spelling.parse()) {
-        return Ok(Some(Value::Decimal(decimal)));
+    if matches!(stored, Some(Value::Decimal(_))) && !spelling.contains(['e', 'E']) {
+        return Ok(Some(Value::Decimal(spelling.parse().map_err(invalid)?)));
     }
     let number = number_from_json(&spelling).map_err(invalid)?;
     if text.is_some() && number.to_string() != spelling {

@@ -224,7 +224,7 @@ pub(crate) fn check_places(
 ) -> Result<(), Failure> {
     scope.check(target.store.store(), paths).map_err(|what| {
         lacking_right(&format!("the token may not {what}"), scope.all_permits())
-            .hint("a path must begin with one of the token's scopes, and have no `#` step")
+            .hint("a path must begin with one of the token's scopes, and have no `#` step; in a scope, escape each dot of a label")
     })
 }
 

@@ -47,12 +47,6 @@ impl Note {
     }
 
     #[must_use]
-    pub fn with_remedy(self, remedy: impl fmt::Display) -> Self {
-        let remedy = truncated(remedy);
-        Self { remedy, ..self }
-    }
-
-    #[must_use]
     pub fn remedy_for(&self, interface: Interface) -> &str {
         self.kind.remedy_for(interface).unwrap_or(&self.remedy)
     }

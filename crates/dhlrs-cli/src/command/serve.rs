@@ -282,6 +282,6 @@ fn parse_memory(text: &str) -> Result<u64, Failure> {
     match parse_bytes(text)? {
         bytes if bytes >= 1 << 20 => Ok(bytes),
         _ => Err(Failure::new(FailureKind::Usage, "expected at least 1MiB")
-            .hint("write an integer with its unit: 512MiB, 4GiB")),
+            .hint("write a number with its unit: 512MiB, 4GiB")),
     }
 }

@@ -274,7 +274,7 @@ fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, F
     let Some(within) = option.strip_prefix("sync=") else {
         return Ok((option == "memory").then_some(Persistence::Memory));
     };
-    let hint = "sync= requires an integer with its unit, such as 5s";
+    let hint = "sync= requires a number with its unit, such as 5s";
     let within = parse_duration(within)
         .map_err(|cause| usage(text, format!("in `{option}`: {cause}"), hint))?;
     Ok(Some(Persistence::SyncedWithin(within)))

@@ -15,7 +15,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, Failure> {
             FailureKind::Usage,
             "expected a duration between 1ms and 100y",
         )
-        .hint("write an integer with its unit: 500ms, 5s, 2m, 1h, 30d")
+        .hint("write a number with its unit: 500ms, 5s, 2m, 1h, 30d")
     })
 }
 

@@ -58,9 +58,6 @@ fn not_added(cause: Error) -> Failure {
         _ if cause.refusal_cause() == Some(RefusalCause::AddUnderPolicy) => {
             "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without a policy"
         }
-        Some(RefusalKind::Invalid) if !cause.is_failed_check() => {
-            "`add` works only if the bag node is missing, null or a number; `dhlrs get` shows the current value"
-        }
         Some(RefusalKind::ThroughScalar) => {
             "remove the value above ADDRESS, or add at another path"
         }

@@ -104,7 +104,7 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
             "an ancestor of this path holds a value: delete that value first"
         }
         RefusalKind::TooLarge => {
-            "send less data per request; a value is limited to 500 KiB, so store larger data as an attachment"
+            "send or read less data per request; a value is limited to 500 KiB, so store larger data as an attachment"
         }
         RefusalKind::Timeout | RefusalKind::Unavailable | RefusalKind::Overloaded => {
             "try again in a moment"

@@ -54,7 +54,7 @@ pub(crate) fn ttl_of(parameters: &Parameters) -> Result<Option<Option<Ttl>>, Fai
         Some(time) => Ok(Some(Ttl::new(time, is_held))),
         None if text == "never" => Ok(None),
         None => Err(Failure::usage("a TTL must be between 1ms and 100y")
-            .hint("write an integer with its unit, such as 30s, or `never`")),
+            .hint("write a number with its unit, such as 30s, or `never`")),
     };
     parameters
         .text("ttl")

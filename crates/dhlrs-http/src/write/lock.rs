@@ -44,7 +44,7 @@ fn request_of(writer: &Writer<'_>) -> Result<LockRequest, Failure> {
         Some(text) => dhlrs_json::duration(text)
             .and_then(|wait| wait.as_millis().try_into().ok())
             .ok_or_else(|| {
-                Failure::usage("`wait` must be 0, or a duration up to 365d, such as 30s")
+                Failure::usage("`wait` must be 0, or a duration up to 100y, such as 30s")
             })?,
     };
     let (label, name) = serde_json::from_str::<BTreeMap<String, String>>(&writer.body)
