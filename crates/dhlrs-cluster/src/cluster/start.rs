@@ -366,14 +366,19 @@ impl Prepared {
                     .shards()
                     .map(|shard| Box::pin(shard.member.stopped())),
             );
-            tokio::select! {
-                // When the node fails, Raft stops too, but does not know why.
-                biased;
-                why = supervisor.failed() => ClusterError::new(ClusterErrorKind::Closed, why),
+            let failed = || {
+                supervisor
+                    .failed()
+                    .map(|why| ClusterError::new(ClusterErrorKind::Closed, why))
+            };
+            let error = tokio::select! {
+                error = failed() => error,
                 (error, ..) = stopped => error.into(),
                 Some(error) = discovery, if !watched.is_isolated => error,
                 never = hosting.then(|()| pending()) => never,
-            }
+            };
+            // When the node fails, the other parts stop too, but do not know why. One of them may be seen first.
+            failed().now_or_never().unwrap_or(error)
         };
         let member = MemberHandle::run(process.clone(), node, |node, is_closed| {
             supervise(process, hosts.clone(), node, tasks, failure, is_closed)
