@@ -189,8 +189,10 @@ impl<R: Read> Utf8Reader<R> {
             let (result, _) =
                 decoder.decode_to_string_without_replacement(&raw, &mut text, is_last);
             self.line += text.matches('\n').count() as u64;
-            self.text.push_str(&text);
             self.is_malformed = result != DecoderResult::InputEmpty;
+            if !self.is_malformed {
+                self.text.push_str(&text);
+            }
         }
         if self.is_malformed {
             let detail = format!("not {}", decoder.encoding().name());

@@ -3,7 +3,6 @@
 use dhlrs_bag::Value;
 use dhlrs_path::Path;
 use dhlrs_wire::views;
-use tokio::io::AsyncReadExt;
 
 use crate::client::Client;
 use crate::client::names::learn;
@@ -16,9 +15,6 @@ use crate::render::{
     Names, applied_json, applied_text, counted, draft_json, draft_line, feeds_json, feeds_text,
     replica_text, written,
 };
-
-/// The maximum size of an event payload read from stdin. Every node would refuse a larger payload.
-const PAYLOAD_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Validates the arguments before connecting to a node.
 pub(crate) fn check_drafts(args: &DraftsArgs) -> Result<(), Failure> {
@@ -176,7 +172,7 @@ pub(crate) async fn emit(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let payload = match args.payload.as_str() {
-        "-" => stdin().await?,
+        "-" => crate::write::set::stdin(None, true).await?,
         _ => args.payload,
     };
     check_json(&payload)?;
@@ -185,21 +181,4 @@ pub(crate) async fn emit(
     let done = emit.timeout(client.timeout()).await?;
     out.line(&written(&store.address().to_string(), done.revision, json))?;
     Ok(Exit::Done)
-}
-
-async fn stdin() -> Result<String, Failure> {
-    let mut text = String::new();
-    tokio::io::stdin()
-        .take(PAYLOAD_BYTES_MAX + 1)
-        .read_to_string(&mut text)
-        .await
-        .map_err(|cause| {
-            Failure::new(
-                FailureKind::File,
-                format!("standard input cannot be read: {cause}"),
-            )
-            .hint("give the JSON on the command line, or from a file: dhlrs emit '//STORE' KIND - < FILE")
-            .caused_by(cause)
-        })?;
-    Ok(text)
 }

@@ -3,6 +3,7 @@
 use dhlrs::Error;
 use dhlrs::builders::SetBuilder;
 use dhlrs_bag::VALUE_BYTES_MAX;
+use dhlrs_bag::formats::{TextEncoding, read_text};
 use dhlrs_json::document::Action;
 use dhlrs_wire::{RefusalCause, WriteOutcome};
 use tokio::io::AsyncReadExt;
@@ -261,11 +262,12 @@ pub(crate) async fn stdin(
         )
         .hint("put a large document below a bag with `dhlrs import ADDRESS FILE`"));
     }
-    let mut text = String::from_utf8(bytes).map_err(|cause| {
-        Failure::new(FailureKind::BadValue, "standard input is not UTF-8")
-            .hint("store bytes as base64: base64 -w0 FILE | dhlrs set ADDRESS - --type bytes")
-            .caused_by(cause)
-    })?;
+    let mut text =
+        read_text(&bytes[..], Some(TextEncoding::UTF_8), usize::MAX).map_err(|cause| {
+            Failure::new(FailureKind::BadValue, format!("standard input, {cause}"))
+                .hint("store bytes as base64: base64 -w0 FILE | dhlrs set ADDRESS - --type bytes")
+                .caused_by(cause)
+        })?;
     let is_text = value_type.is_none_or(|given| given == literal::ValueType::Text);
     if let Some(rest) = text.strip_suffix('\n')
         && !keeps_newline
