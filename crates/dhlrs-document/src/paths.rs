@@ -59,9 +59,9 @@ pub(crate) fn follow(
         let is_whole =
             reach == Reach::Whole && depth + 1 == given.depth() && given.query().is_none();
         let number = step.label().filter(|label| marks::is_number(label));
-        if let Some(values) = bag.stored_value().and_then(Value::as_list) {
+        if let Some(list) = bag.stored_value().filter(|value| value.as_list().is_some()) {
             place.counts_items = true;
-            if names_scalar(values, &step, is_whole) {
+            if names_scalar(list, &step, is_whole) {
                 place.flat_list = Some(bag.path());
             } else if let Some(number) = number.filter(|_| reach != Reach::Existing) {
                 return Err(no_position(bag, number));
@@ -123,20 +123,11 @@ pub(crate) fn follow(
 }
 
 /// Whether a step names an item of a list of scalars, or, if `may_append`, the end of the list.
-fn names_scalar(values: &[Value], step: &Step<'_>, may_append: bool) -> bool {
-    let len = values.len() as i64;
-    match (step, step.label()) {
-        (Step::Index(index), _) => (-len..len).contains(index),
-        (_, Some(label)) if marks::is_number(label) => label
-            .parse()
-            .is_ok_and(|index: i64| index < len + i64::from(may_append)),
-        (_, Some(label)) => {
-            let mut items = values.iter().enumerate();
-            marks::is_item(label)
-                && items.any(|(at, item)| marks::scalar_label(at, item).as_str() == label)
-        }
-        (step, None) => matches!(step, Step::Value(_)),
-    }
+fn names_scalar(list: &Value, step: &Step<'_>, may_append: bool) -> bool {
+    let end = || list.as_list().map(|items| items.len().to_string());
+    marks::scalar_item(list, step).is_some()
+        || matches!(step, Step::Value(_))
+        || may_append && step.label() == end().as_deref()
 }
 
 /// Refuses a merge that would hide a file, or give a list a child other than an item with an opaque label.

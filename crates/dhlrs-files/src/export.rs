@@ -385,20 +385,10 @@ async fn document<W: Write + Send>(
     mut out: W,
 ) -> Result<Lost, FileError> {
     let shown = |mut attributes: Attributes| {
-        let has_gaps = attributes
-            .get(marks::NUMBERS)
-            .and_then(Value::as_list)
-            .is_some();
         let hidden: &[&str] = match form {
             Form::Document { .. } if top.value.is_some() => {
                 &[marks::SHAPE, marks::POSITION, marks::NUMBERS]
             }
-            // This attribute lists the numbers of removed items. Plain XML would reimport that list as a string, and
-            // other items would then get those numbers.
-            Form::Xml {
-                form: XmlForm::Plain,
-                ..
-            } if has_gaps => &[marks::NUMBERS],
             _ => &[],
         };
         for name in hidden {

@@ -23,8 +23,6 @@ use crate::request::target::Target;
 use crate::response::failure::Failure;
 use crate::response::revocable::Revocable;
 
-/// The attribute that holds the hash of an attachment.
-pub(crate) const BLOB: &str = "blob";
 /// The maximum number of scopes that a 403 lists.
 const LISTED_SCOPES_MAX: usize = 16;
 

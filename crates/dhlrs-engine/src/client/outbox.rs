@@ -346,7 +346,8 @@ impl Outbox {
             let is_opening = session.state == State::Opening;
             for entry in &mut session.entries {
                 if entry.caller.is_some() && (entry.is_in_flight || is_opening) {
-                    let until_ms = until_ms.min(entry.since_ms + crate::PROLONGED_MS_MAX);
+                    let until_ms =
+                        until_ms.min(entry.since_ms + crate::requests::dispatch::PROLONGED_MS_MAX);
                     entry.deadline_ms = entry.deadline_ms.max(until_ms);
                     has_any = true;
                 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Value;
+use dhlrs_bag::marks::BLOB;
 use serde::{Deserialize, Serialize};
 
 use crate::set::feed::NOTHING;
 use crate::{Cell, ControlLog, Event, EventId, FeedEnd, Payload, RUN_BYTES_MAX, Run, TreeOp};
 
-// The attributes with which a bag node references a blob.
-const BLOB: &str = "blob";
+/// The attribute with the size of a referenced blob.
 const BLOB_BYTES: &str = "size";
 
 /// The root-key node's view of one feed, and the quota that the feed has used.

@@ -7,6 +7,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Precondition, Value};
 use dhlrs_blob::BLOB_BYTES_MAX;
 use dhlrs_node::{AttachBuilder, Error, Fetched, StoreHandle};
@@ -17,7 +18,7 @@ use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, DuplexStream};
 
-use crate::access::{BLOB, check_place, keys};
+use crate::access::{check_place, keys};
 use crate::read::missing;
 use crate::request::body::{check_size, deadline, next_piece};
 use crate::request::parameters::Parameters;

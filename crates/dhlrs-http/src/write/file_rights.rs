@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::document::{Action, Document, NewItem};
+use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Value};
 use dhlrs_json::document::attached_hashes;
 use dhlrs_path::Path;
 use dhlrs_wire::View;
 use dhlrs_wire::access::Right;
 
-use crate::access::BLOB;
 use crate::response::failure::Failure;
 use crate::write::Writer;
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
+use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobHash, BlobId, Outline, PIECE_BYTES};
 use dhlrs_json::FoundConflict;
@@ -20,7 +21,6 @@ use crate::error::{Error, ErrorKind};
 use crate::mailbox::shared::Call;
 
 /// The attributes that describe a blob.
-pub(crate) const BLOB: &str = "blob";
 const SIZE: &str = "size";
 const MIME: &str = "mime";
 const FILE: &str = "file";
