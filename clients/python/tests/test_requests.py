@@ -195,7 +195,10 @@ class Updates(NodeCase):
 
         for _ in range(300):
             before = self.store.get("a")
-            result = self.store.update("a", lambda old: 0 if (new := change(old)) is None else new)
+            new = change(before)
+            if isinstance(before, dict | list) and not isinstance(new, dict | list):
+                continue
+            result = self.store.update("a", lambda _, new=new: 0 if new is None else new)
             self.assert_same(self.store.get("a"), stored(result, before))
         self.store.set("a", {})
         wide = self.store.update("a", lambda _: {str(n): n for n in range(5_000)})

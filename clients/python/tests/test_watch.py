@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import random
+import re
 import shutil
 from decimal import Decimal
 from unittest.mock import Mock
@@ -105,7 +106,7 @@ class Watches(NodeCase):
             return dice.choice([Step.set(path, value(2)), Step.remove(path)])
 
         self.store.set("end.a", 0)
-        patterns = ("**", "*.a", "**.a")
+        patterns = {"**": r".*", "*.a": r"\w+\.a", "**.a": r"(.*\.)?a"}
         watches = [(self.closing(self.store.watch(own)), own, {}) for own in patterns]
         for number in range(1, 101):
             try:
@@ -116,7 +117,10 @@ class Watches(NodeCase):
             for watch, pattern, known in watches:
                 expected = {row.path: row.value for row in self.store.matches(pattern)}
                 while repr(sorted(known.items())) != repr(sorted(expected.items())):
-                    apply(next(watch), known)
+                    event = next(watch)
+                    # The other changes are inside a match.
+                    if event.kind == "state" or re.fullmatch(patterns[pattern], event.path):
+                        apply(event, known)
 
 
 class Outages(Case):

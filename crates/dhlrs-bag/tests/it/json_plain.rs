@@ -280,7 +280,7 @@ fn a_tree_of_depth_64_fits_and_65_does_not() {
 fn a_list_that_no_node_holds_is_refused_before_it_fills_memory() {
     let text = format!(
         "[{}]",
-        vec![format!("\"{}\"", "x".repeat(1000)); 300].join(",")
+        vec![format!("\"{}\"", "x".repeat(1000)); 600].join(",")
     );
     let error = import(&text, None).unwrap_err();
     assert_eq!(error.kind(), Kind::TooLarge, "{error}");

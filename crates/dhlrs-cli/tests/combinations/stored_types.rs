@@ -82,7 +82,8 @@ async fn a_value_without_a_type_keeps_the_stored_type() {
             } else {
                 node.attributes().get("a")
             }
-            .unwrap();
+            // Null removes an attribute.
+            .unwrap_or(&dhlrs_bag::Value::Null);
             assert_eq!(
                 format!("{} {found}", found.type_name()),
                 wanted,

@@ -231,7 +231,13 @@ async fn command_line(
     write: &Write,
 ) -> Result<Outcome> {
     let at = address(client, write.path());
+    // Without a type, `set` would keep such a text a text.
+    let needs_type = |path: &str| matches!(seen.get(path).as_str(), Some("007" | "true"));
     match write {
+        Write::Set(path, value) if needs_type(path) => {
+            let words = ["set", &at, "-", "--type", "json"];
+            client.command(doors, &words, &value.to_string()).await
+        }
         Write::Add(_, amount) => {
             client
                 .command(doors, &["add", &at, &amount.to_string()], "")
@@ -275,6 +281,10 @@ async fn command_line(
             for single in seen.changed_fields(&seen.after(write)) {
                 let at = address(client, single.path());
                 match single {
+                    Write::Set(path, value) if needs_type(&path) => {
+                        let words = ["set", &at, "-", "--type", "json"];
+                        client.command(doors, &words, &value.to_string()).await?;
+                    }
                     Write::Set(_, value) => lines += &format!("{at}\t{value}\n"),
                     _ => _ = client.command(doors, &["rm", &at], "").await?,
                 }

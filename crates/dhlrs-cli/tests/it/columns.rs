@@ -181,8 +181,12 @@ fn a_key_is_a_path_unless_a_field_has_its_name() {
 #[test]
 fn an_export_that_writes_no_list_names_the_record_without_the_key() {
     let desk = Desk::new();
-    desk.import("p.csv", PLOTS, "//main/farm.plots --key plot")
-        .ok();
+    desk.import(
+        "p.csv",
+        PLOTS,
+        "//main/farm.plots --key plot --types area=text",
+    )
+    .ok();
     is_quiet(&desk.run("export //main/farm --key plot"));
     says(
         &desk.run("export //main/farm.plots --key polt"),

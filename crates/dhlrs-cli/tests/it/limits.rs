@@ -19,7 +19,7 @@ fn refuses(world: &World, server: &Server, words: &[&str], input: &str, code: i3
 }
 
 #[test]
-fn a_value_takes_256_kib_in_every_kind_of_store() {
+fn a_value_takes_500_kib_in_every_kind_of_store() {
     let world = World::new();
     let server = world.serve(&["--store", "main", "--store", "field=replicated"]);
     let full = "x".repeat(VALUE_BYTES);
@@ -35,7 +35,7 @@ fn a_value_takes_256_kib_in_every_kind_of_store() {
         server.dhlrs(&world, &import).ok();
         world.file("larger.json", format!(r#"{{"in":"{full}x","b":1}}"#));
         let import = ["import", &format!("//{store}"), "larger.json"];
-        refuses(&world, &server, &import, "", 1, "1 bag node");
+        refuses(&world, &server, &import, "", 2, "512000");
     }
 }
 

@@ -581,9 +581,9 @@ fn refusals_of_a_node_are_reported() {
 fn control_characters_from_a_file_or_a_node_are_escaped() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    world.file("red.yaml", "{\"\\u001b[31mred\":1}");
-    let done = server.dhlrs(&world, &["import", "//main", "red.yaml"]);
-    assert!(done.fails(1).contains("\\u001b[31mred"), "{done:?}");
+    world.file("red.csv", "id,n\n\u{1b}[31mred,1\n");
+    let done = server.dhlrs(&world, &["import", "//main", "red.csv", "--key", "id"]);
+    assert!(done.fails(1).contains("[31mred"), "{done:?}");
     assert!(!done.err.contains('\u{1b}'), "{done:?}");
 }
 

@@ -113,7 +113,7 @@ fn a_broken_file_or_a_late_guard_replaces_nothing() {
         &["b.json"],
     );
     says(
-        &desk.import("b.yaml", r#"{"":1,"a":2}"#, "//main/app --replace"),
+        &desk.import("b.csv", "id,n\n,1\na,2\n", "//main/app --replace --key id"),
         2,
         &["nothing was replaced"],
     );
@@ -206,11 +206,11 @@ fn a_difference_beyond_a_transaction_is_announced_and_written() {
     };
     let long = "x".repeat(100_000);
     for (address, text) in [
-        ("//field/many", document(4_500, "a")),
-        ("//field/many", document(4_400, "b")),
+        ("//field/many", document(12_500, "a")),
+        ("//field/many", document(22_000, "b")),
         (
             "//field/nested",
-            format!(r#"{{"a":1,"b":{}}}"#, document(2_500, "c")),
+            format!(r#"{{"a":1,"b":{}}}"#, document(12_500, "c")),
         ),
         ("//field/long", document(15, &long)),
         ("//main/long", document(15, &long)),

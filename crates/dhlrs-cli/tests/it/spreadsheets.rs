@@ -139,20 +139,18 @@ fn libreoffice_evaluates_no_cell_and_shows_each_in_its_column() {
 }
 
 #[test]
-fn a_name_of_another_format_draws_a_note() {
+fn the_name_of_the_file_chooses_the_format() {
     let desk = Desk::new();
     desk.run("set //main/t.a.n one").ok();
+    is_quiet(&desk.run("export //main/t -o t.CSV"));
+    desk.run("import //main/u t.CSV --format csv --key label")
+        .ok();
+    assert_eq!(desk.run("get //main/u.a.n").ok(), "one\n");
     says(
-        &desk.run("export //main/t -o t.CSV"),
-        0,
-        &["contains JSON", "--format csv"],
+        &desk.run("export //main/t -o t.ods"),
+        2,
+        &["cannot write a .ods file"],
     );
-    says(
-        &desk.run("export //main/t -o t.ods --format csv"),
-        0,
-        &["contains CSV", "workbook"],
-    );
-    is_quiet(&desk.run("export //main/t -o t.xml --format xml"));
     is_quiet(&desk.run("export //main/t -o t.bak"));
 }
 

@@ -70,7 +70,7 @@ fn the_lines_before_an_endless_one_are_acknowledged() {
     let server = world.serve(&["--name", "m/p", "--data", "data"]);
     let words = server.words(&["set", "--stdin"]);
     let mut child = world.command(&words).stdin(Stdio::piped()).spawn().unwrap();
-    let lines = format!("//main/a\t1\n//main/b\t{}", "x".repeat(3 << 20));
+    let lines = format!("//main/a\t1\n//main/b\t{}", "x".repeat(5 << 20));
     // It stops reading, so the pipe may be closed.
     let _ = child.stdin.take().unwrap().write_all(lines.as_bytes());
     let done = crate::world::Done::of(child);

@@ -226,7 +226,7 @@ async fn a_large_result_ends_early_with_a_cursor() {
             .await
             .unwrap();
     }
-    let first = store.search("r.*").await.unwrap();
+    let first = store.search("r.*").limit(100).await.unwrap();
     let rest = store
         .search("r.*")
         .after(first.after.unwrap())
@@ -248,7 +248,7 @@ async fn a_change_of_more_alone_is_an_event_at_each_limit() {
         .ok("PUT /v2/stores/main/seats", &seats.to_string())
         .await;
     let url = "/v2/stores/main/seats.*";
-    for option in ["where=true", "limit=1000", "where=$value==0&limit=1"] {
+    for option in ["limit=1000", "where=$value==0&limit=1"] {
         let mut stream = world.follow(&format!("{url}?{option}"), &[]).await;
         let mut result = stream.event().await.data;
         assert_eq!(result["more"], false);

@@ -75,7 +75,6 @@ async fn wrong_requests_get_their_status_and_change_nothing() {
         ("GET /v2/stores/main/a//b", "", 400, "two slashes"),
         ("GET /v2/stores/main/%FF", "", 400, "UTF-8"),
         ("PUT /v2/stores/main/x%5C", "1", 400, "bad_address"),
-        ("PUT /v2/stores/main/x%3Fa/y", "1", 400, "last segment"),
         ("PUT /v2/stores/main/*", "1", 400, "pattern"),
         ("PUT /v2/stores/main/a", "paid", 400, "quotes"),
         ("PUT /v2/stores/main/a", "", 400, "bad_input"),

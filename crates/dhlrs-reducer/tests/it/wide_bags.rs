@@ -198,7 +198,7 @@ fn a_node_with_more_bytes_than_a_transaction_is_cut() {
         let mut row = Row::value(0, label(&format!("r{n}")), n);
         for name in 0..256 {
             let name = Name::new(&format!("a{name}")).unwrap();
-            row.attributes.insert(name, Value::from("v".repeat(500)));
+            row.attributes.insert(name, Value::from("v".repeat(1_900)));
         }
         row
     });

@@ -172,8 +172,8 @@ async fn files_are_read_in_their_encoding_and_form() {
     let note = read(Format::ByName, "a.txt", &utf16("São")).await;
     assert_eq!(text(note.unwrap()), "São");
     // A zero byte is a character like others in a text.
-    let names = read(Format::ByName, "names", b"a\0b\0").await;
-    assert_eq!(text(names.unwrap()), "a\0b\0");
+    let names = read(Format::ByName, "names", b"one\0two\0").await;
+    assert_eq!(text(names.unwrap()), "one\0two\0");
     for (name, content) in [
         ("a.csv", &b"id;town\nP1;Alto\n"[..]),
         ("b.csv", &utf16("id\ttown\r\nP1\tAlto\r\n")),
@@ -209,7 +209,7 @@ async fn files_are_read_in_their_encoding_and_form() {
     let error = read(Format::Csv, "c.csv", b"id,town\nP1,S\xe3o\n").await;
     let error = error.unwrap_err();
     assert_eq!(error.kind(), IoErrorKind::BadContent);
-    assert!(error.to_string().contains("as windows-1252"), "{error}");
+    assert!(error.to_string().contains("line 2: not UTF-8"), "{error}");
 }
 
 #[tokio::test]

@@ -96,10 +96,9 @@ fn an_event_that_comes_twice_is_written_once() {
 fn more_than_a_transaction_holds_is_refused() {
     let mut mesh = Mesh::of(1);
     let bench = &mut mesh.nodes[0];
-    let much = vec![event("1"); TRANSACTION_EVENTS_MAX];
-    assert!(emit(bench, much.clone()).is_ok());
+    assert!(emit(bench, vec![event("1"); 4_096]).is_ok());
     let intent = Intent {
-        emitted: much,
+        emitted: vec![event("1"); TRANSACTION_EVENTS_MAX],
         ..intent([0; 16], 0, vec![set("a", 1)])
     };
     let refused = bench.ask(local(), Request::Write(Box::new(intent)));

@@ -24,7 +24,10 @@ fn fold(known: &mut Places, pattern: &Pattern, told: Vec<Delivery>) -> Result<()
             let fits = pattern.matches_path(&change.path);
             let is_known = known.contains_key(change.path.as_str());
             let (was, is) = (&change.old, &change.new);
+            let mut above = (0..change.path.depth()).map(|depth| change.path.head(depth));
             let is_told_again = match change.kind {
+                // A watch also gets the changes inside its matches.
+                _ if !fits && above.any(|path| pattern.matches_path(&path)) => false,
                 ChangeKind::Insert => is_known,
                 ChangeKind::Remove => !is_known,
                 ChangeKind::Sort => !fits,

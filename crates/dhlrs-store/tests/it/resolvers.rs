@@ -91,18 +91,18 @@ fn a_cached_value_is_not_asked_for_again_until_it_is_invalidated() {
 }
 
 #[test]
-fn reads_of_the_parent_show_cached_values_and_static_reads_stored_values() {
+fn listings_of_the_parent_show_cached_values_and_static_reads_stored_values() {
     let mut bench = bench(-1);
     let shown = |bench: &mut Bench, view| {
         let page = bench.read("item", 1, view).unwrap();
         page.rows[1].value.clone().unwrap()
     };
-    assert_eq!(shown(&mut bench, View::Resolve), Value::Null);
+    assert_eq!(shown(&mut bench, View::Listing), Value::Null);
     assert!(flights(&bench).is_empty());
     bench.request_of(local(), read("item.price", 0, View::Resolve));
     let flight = flights(&bench)[0];
     resolve(&mut bench, flight, 7);
-    assert_eq!(shown(&mut bench, View::Resolve), Value::Int(7));
+    assert_eq!(shown(&mut bench, View::Listing), Value::Int(7));
     assert_eq!(shown(&mut bench, View::Stored), Value::Null);
 }
 

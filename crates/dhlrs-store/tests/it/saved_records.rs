@@ -154,10 +154,10 @@ fn a_difference_beyond_the_grant_clears_the_bag_with_a_warning() {
 
 #[test]
 fn differences_beyond_a_transaction_clear_their_bags() {
-    for (bags, fields) in [(&["a"][..], 5_000), (&["a", "b"], 3_000)] {
+    for (bags, fields) in [(&["a"][..], 25_000), (&["a", "b"], 15_000)] {
         let mut node = Mesh::of(1).nodes.remove(0);
         for bag in bags {
-            for count in (1_000..=fields).step_by(1_000) {
+            for count in (5_000..=fields).step_by(5_000) {
                 node.set(bag, numbered(count, |at| at));
             }
         }

@@ -235,7 +235,8 @@ fn a_text_without_quotes_is_named_as_such() {
 fn numbers_that_are_texts_come_back_from_a_table() {
     let desk = Desk::new();
     let table = "lon,kg,depth\n-55.963451,1.250,\"-1.250,5\"\n";
-    desk.import("t.csv", table, "//main/t").ok();
+    desk.import("t.csv", table, "//main/t --types lon=text,kg=text")
+        .ok();
     let export = desk.run("export //main/t --format csv");
     is_quiet(&export);
     assert_eq!(export.out, table);
