@@ -1,12 +1,12 @@
 //! The cost of a set in a replicated store, including its event and reduction, compared with a minimal baseline.
 //!
-//! `cargo xtask bench feed [--rounds N] [--json] [--stores | --adds]`. Sets of 10,000 paths in random order, each there before; then a
+//! `cargo xtask bench feed [--rounds N] [--json] [--stores | --adds | --records]`. Sets of 10,000 paths in random order, each there before; then a
 //! million of them, and how a process opens them again; then whole stores of up to a million bag nodes. Ours, the floor
 //! and the peers take turns within each round, and the best round of each counts: what else the machine does can only
 //! add to that. Processor time counts, and for whole stores the time that a user of the program waits. The run fails by a time
 //! of one set or event that misses its aim by more than a fifth, by more bytes of an event than the aim, by a missed aim of whole
 //! stores, and by replicas that do not end alike. With `--stores`, only whole stores are measured; with `--adds`, only
-//! adds to counters.
+//! adds to counters; with `--records`, only a table of 200,000 records.
 #![expect(clippy::print_stdout, reason = "the figures are what this is for")]
 
 mod adds;
@@ -20,6 +20,7 @@ mod nodes;
 mod options;
 mod peers;
 mod program;
+mod records;
 mod replica;
 #[path = "../timer/mod.rs"]
 mod timer;
@@ -38,6 +39,7 @@ use timer::Timer;
 const STORES: &str = "--stores";
 const LARGE: &str = "--large";
 const ADDS: &str = "--adds";
+const RECORDS: &str = "--records";
 const ROUNDS: usize = 9;
 const PATHS: usize = 10_000;
 const SETS: usize = 10_000;
@@ -52,10 +54,10 @@ const BYTES_ALONE: &str = "bytes of an event, one alone";
 const OPEN: &str = "open from a checkpoint, 100,000 events";
 
 fn main() -> Result<ExitCode, String> {
-    let (rounds, json) = options(ROUNDS, &[STORES, LARGE, ADDS])?;
-    let [stores, large, adds] =
-        [STORES, LARGE, ADDS].map(|flag| std::env::args().any(|own| own == flag));
-    let all = !(stores || large || adds);
+    let (rounds, json) = options(ROUNDS, &[STORES, LARGE, ADDS, RECORDS])?;
+    let [stores, large, adds, records] =
+        [STORES, LARGE, ADDS, RECORDS].map(|flag| std::env::args().any(|own| own == flag));
+    let all = !(stores || large || adds || records);
     let mut is_met = !all || events(rounds, json)?;
     let mut figures = Vec::new();
     if all || adds {
@@ -66,6 +68,9 @@ fn main() -> Result<ExitCode, String> {
     }
     if all || stores || large {
         figures.extend(large::figures().map_err(|error| error.to_string())?);
+    }
+    if all || stores || records {
+        figures.extend(records::figures().map_err(|error| error.to_string())?);
     }
     for (name, value, aim) in figures {
         figure(json, &name, value, aim);

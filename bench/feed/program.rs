@@ -90,7 +90,7 @@ impl Import {
 pub(crate) struct Serving<'a> {
     pub(crate) process: TestNode,
     folder: &'a Path,
-    url: String,
+    pub(crate) url: String,
 }
 
 impl<'a> Serving<'a> {

@@ -7,6 +7,7 @@
 //! - `sets N`: sets them in transactions of N, with the update that tells each to others; then applies the updates in
 //!   another document. Answers `PEER SET_NS RECEIVED_NS UPDATE_BYTES`, each for one set.
 //! - `open`: a new document of them, saved. Answers `PEER OPEN_NS`: to load it and to read one value.
+//! - `records FILE`: imports a JSON object of flat records, then syncs a new document. Answers `loro IMPORT_NS SYNC_NS`.
 //!
 //! A transaction is as long as a run of ours, which is what suits the peers best.
 
@@ -46,12 +47,15 @@ fn main() -> Result<(), Failure> {
                 let told = automerge.take(some, size)?;
                 writeln!(answers, "automerge {told}")?;
             }
+            Some(("records", file)) => writeln!(answers, "loro {}", self::loro::records(file)?)?,
             _ if told == "open" => {
                 writeln!(answers, "loro {}", open::<Loro>(&sets)?)?;
                 writeln!(answers, "yrs {}", open::<Yrs>(&sets)?)?;
                 writeln!(answers, "automerge {}", open::<Automerge>(&sets)?)?;
             }
-            _ => return Err(format!("{told}: there are `sets N` and `open`").into()),
+            _ => {
+                return Err(format!("{told}: there are `sets N`, `records FILE` and `open`").into());
+            }
         }
         writeln!(answers)?;
         answers.flush()?;

@@ -238,6 +238,12 @@ impl Engine {
         self.stores.get_mut(name)
     }
 
+    /// Lets each store take a checkpoint, if that shortens its next start. Returns whether a store waits for the driver.
+    /// If so, pass in [`Input::Tick`] and the next result of a disk or of work, and call again.
+    pub fn prepare_stop(&mut self) -> bool {
+        self.stores.prepare_stop()
+    }
+
     /// Registers the functions of the process with their options. Call it after the stores were added.
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.stores.know_functions(functions);

@@ -239,7 +239,7 @@ pub enum Output {
         ticket: u64,
         image: Box<Image>,
     },
-    /// The driver may delete all checkpoints of a store except the newest, and the part of the log that the newest covers.
+    /// The driver may delete the checkpoints and the part of the log that precede the newest routine checkpoint of a store.
     Prune { store: StoreName },
     /// Execute a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
     /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse jobs

@@ -8,13 +8,19 @@ use dhlrs_bag::{
     BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Row, longest_rising, marks,
 };
 use dhlrs_document::changed_attributes;
-use dhlrs_path::{ParsePathError, Path};
+use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 
 pub use planned::{PlannedChange, PlannedChangeKind, PlannedState};
 
 /// The maximum size of the edits of one write. The rest of a message is for its addresses, precondition and reason.
 const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
+
+/// The size of the children of a new bag that one edit writes together, as in an import.
+const GROUP_BYTES_MAX: usize = 256 * 1024;
+
+/// A bag of up to this many bytes always fits one transaction of a replica.
+const UNDIVIDED_BYTES_MAX: usize = 8 * 1024;
 
 /// The encoded size of an edit, excluding its path and its rows: tags, lengths, and the label in its position.
 const EDIT_OVERHEAD_BYTES: usize = 16;
@@ -66,6 +72,9 @@ impl Difference {
         &mut self,
         (path, old, new): Pair<'a>,
     ) -> Result<Vec<Pair<'a>>, ParsePathError> {
+        if old.is_none() && !self.keeps {
+            return self.fill(&path, new);
+        }
         let gone = old.iter().flat_map(BagNode::children);
         for gone in gone.filter(|old| new.child(old.label()).is_none()) {
             if !self.keeps {
@@ -87,11 +96,14 @@ impl Difference {
             false => !unmoved.contains(&old.index()),
         };
         let (mut below, mut position) = (Vec::new(), Position::First);
+        let mut stored_left = places.len();
         for child in marks::children(new) {
             let (path, old) = (path.child(child.label())?, stored(&child));
             let place =
                 std::mem::replace(&mut position, Position::AfterLabel(child.label().clone()));
-            let place = (!self.keeps).then_some(place);
+            // After the last stored child, appending gives the same order, and costs a replica less.
+            let place = (!self.keeps && stored_left > 0).then_some(place);
+            stored_left -= usize::from(old.is_some());
             if let Some(old) = old.filter(|old| !self.keeps && has_moved(*old, child)) {
                 let indexes =
                     [old, child].map(|node| Some(PlannedState::Index(marks::index_of(node))));
@@ -110,6 +122,49 @@ impl Difference {
             below.extend(self.node((path, old, child), place.filter(|_| !is_list))?);
         }
         Ok(below)
+    }
+
+    /// Like [`children`](Self::children), for a bag that an earlier edit has written empty. Small children are merged into
+    /// it in groups.
+    fn fill<'a>(
+        &mut self,
+        path: &Path<'static>,
+        new: BagNode<'a>,
+    ) -> Result<Vec<Pair<'a>>, ParsePathError> {
+        let (mut below, mut group, mut group_bytes) = (Vec::new(), Vec::new(), 0);
+        for child in marks::children(new) {
+            let (rows, bytes) = small_rows(child).unwrap_or((Vec::new(), GROUP_BYTES_MAX));
+            if group_bytes + bytes > GROUP_BYTES_MAX {
+                self.merge(
+                    path,
+                    std::mem::take(&mut group),
+                    std::mem::take(&mut group_bytes),
+                );
+            }
+            let child_path = path.child(child.label())?;
+            if rows.is_empty() {
+                below.extend(self.node((child_path, None, child), None)?);
+                continue;
+            }
+            self.inserted += self.describe_all(PlannedChangeKind::Insert, &child_path, child)?;
+            group.extend(rows);
+            group_bytes += bytes;
+        }
+        self.merge(path, group, group_bytes);
+        Ok(below)
+    }
+
+    fn merge(&mut self, path: &Path<'static>, rows: Vec<Row>, bytes: usize) {
+        if let Some(branch) = Branch::of_tree_rows(rows).filter(|branch| !branch.is_empty()) {
+            self.push(
+                Edit::Merge {
+                    path: path.clone(),
+                    branch,
+                },
+                None,
+                bytes,
+            );
+        }
     }
 
     /// Writes one bag node. Returns the bag node if its children are still to be compared.
@@ -169,12 +224,7 @@ impl Difference {
         old: Option<BagNode<'_>>,
         position: Option<Position>,
     ) -> bool {
-        let own = Row {
-            value: new.value().cloned(),
-            attributes: new.attributes().clone(),
-            resolver: new.resolver().cloned(),
-            ..Row::bag(0, new.label().clone())
-        };
+        let own = own_row(new);
         let own_bytes = own.encoded_bytes() + position_bytes(position.as_ref());
         let mut bytes = own_bytes;
         let is_whole = new.rows().all(|row| {
@@ -253,6 +303,32 @@ impl Difference {
     }
 }
 
+/// Returns a bag node and its descendants as rows, with their encoded size. `None`: they do not fit a group.
+fn small_rows(node: BagNode<'_>) -> Option<(Vec<Row>, usize)> {
+    let inside = node.rows().map(|row| Row {
+        depth: row.depth + 1,
+        ..row
+    });
+    let (mut rows, mut bytes) = (Vec::new(), 0);
+    for row in [own_row(node)].into_iter().chain(inside) {
+        bytes += row.encoded_bytes() + 1;
+        if bytes > GROUP_BYTES_MAX || usize::from(row.depth) >= DEPTH_MAX {
+            return None;
+        }
+        rows.push(row);
+    }
+    Some((rows, bytes))
+}
+
+fn own_row(node: BagNode<'_>) -> Row {
+    Row {
+        value: node.value().cloned(),
+        attributes: node.attributes().clone(),
+        resolver: node.resolver().cloned(),
+        ..Row::bag(0, node.label().clone())
+    }
+}
+
 fn shown(node: BagNode<'_>) -> PlannedState {
     node.value()
         .cloned()
@@ -285,7 +361,7 @@ pub fn in_parts(edits: Vec<(GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
     parts(edits.into_iter().flat_map(divisible))
 }
 
-/// Splits a `Set` of a whole bag into two edits: a `Set` of an empty bag, and a `Merge` of the content. A replica can
+/// Splits a `Set` of a large bag into two edits: a `Set` of an empty bag, and a `Merge` of the content. A replica can
 /// divide a `Merge` into several transactions, but not a `Set`.
 fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usize)> {
     let Edit::Set {
@@ -296,6 +372,9 @@ fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usiz
     else {
         return vec![(first, bytes)];
     };
+    if bytes <= UNDIVIDED_BYTES_MAX {
+        return vec![(first, bytes)];
+    }
     let (path, branch) = (path.clone(), std::mem::take(branch));
     let first_bytes = bytes.saturating_sub(branch.encoded_bytes());
     vec![
@@ -317,6 +396,10 @@ fn parts(edits: impl Iterator<Item = (GuardedEdit, usize)>) -> Vec<Vec<GuardedEd
                 parts.push(vec![edit]);
                 part_bytes = bytes;
             }
+        }
+        // A replica applies each edit of a write twice, except the last one.
+        if bytes > GROUP_BYTES_MAX / 2 {
+            part_bytes = WRITE_BYTES_MAX;
         }
     }
     parts

@@ -276,7 +276,8 @@ impl Node {
     }
 
     /// Stops the node. It ends its request sessions at remote stores, notifies its neighbours, sends the accepted messages,
-    /// and finishes the disk writes in flight. Returns when no part of the node runs any more.
+    /// and finishes the disk writes in flight. A store with many new changes also writes a checkpoint, which shortens its
+    /// next start. Returns when no part of the node runs any more.
     pub async fn shutdown(mut self) {
         self.outside.shutdown().await;
         let (stopped, has_stopped) = oneshot::channel();

@@ -8,7 +8,7 @@ use dhlrs_storage::{
     Log, LogOptions, LogPosition, MemoryVfs, RecoverFrom, Recovered as Piece, Salvaged,
     StorageError, Vfs as _,
 };
-use dhlrs_store::{Image, Recovered, Replication, Salvage};
+use dhlrs_store::{CheckpointRole, Image, Recovered, Replication, Salvage};
 
 /// The segment size of a simulated log. It is small, so that files are often created and deleted.
 const SEGMENT_BYTES_MAX: u64 = 16 << 10;
@@ -41,8 +41,8 @@ pub(crate) struct StoreDisk {
 /// A log that was read back.
 pub(crate) struct Reading {
     pub(crate) chunks: Vec<Recovered>,
-    /// The number of chunks that the newest checkpoint covers, which is always less than the total. `None`: reading
-    /// starts at that checkpoint, there is no checkpoint, or the log was read before.
+    /// The number of chunks that the newest routine checkpoint covers, which is always less than the total. `None`:
+    /// reading starts at or after that checkpoint, there is no checkpoint, or the log was read before.
     pub(crate) covered: Option<usize>,
     /// Whether a power cut may have lost batches whose sync was deferred.
     pub(crate) may_lack_batches: bool,
@@ -99,7 +99,7 @@ impl StoreDisk {
                     segment_bytes_max: SEGMENT_BYTES_MAX,
                 };
                 let log = Log::open(self.vfs.clone(), self.dir.as_str(), LOG_ID, options)?;
-                let reading = read_back(&log, log.checkpoints()?.pop())?;
+                let reading = read_back(&log, newest_routine(&log)?)?;
                 self.log = Some(log);
                 return Ok(reading);
             }
@@ -153,7 +153,8 @@ impl StoreDisk {
             return Ok(());
         };
         log.end_segment();
-        let mut writer = log.checkpoint(position)?;
+        let mut writer =
+            log.checkpoint_replacing(position, |chunk| CheckpointRole::of(chunk).is_extra())?;
         for chunk in image.chunks() {
             writer.push(&chunk.map_err(|error| CheckpointFailed(error.to_string()))?)?;
         }
@@ -162,10 +163,12 @@ impl StoreDisk {
     }
 
     pub(crate) fn prune(&mut self) -> Result<(), StorageError> {
-        match &mut self.log {
-            Some(log) => log.prune(log.durable()).map(|_| ()),
-            None => Ok(()),
+        if let Some(log) = &mut self.log
+            && let Some(keep) = newest_routine(log)?
+        {
+            log.prune(keep)?;
         }
+        Ok(())
     }
 }
 
@@ -179,9 +182,14 @@ impl From<StorageError> for CheckpointFailed {
     }
 }
 
+fn newest_routine(log: &Log<MemoryVfs>) -> Result<Option<LogPosition>, StorageError> {
+    log.last_checkpoint(|chunk| !CheckpointRole::of(chunk).is_extra())
+}
+
 fn read_back(log: &Log<MemoryVfs>, newest: Option<LogPosition>) -> Result<Reading, StorageError> {
     let (mut chunks, mut covered) = (Vec::new(), None);
-    let mut recovery = log.recover(RecoverFrom::Oldest)?;
+    let start = log.last_checkpoint(|chunk| CheckpointRole::of(chunk).is_self_contained())?;
+    let mut recovery = log.recover(start.map_or(RecoverFrom::Oldest, RecoverFrom::Checkpoint))?;
     while let Some(piece) = recovery.next_piece()? {
         match piece {
             Piece::Chunk(bytes) => chunks.push(Recovered::Image(bytes.to_vec())),

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::{Fields, checksum, push_piece};
 use crate::position::LogPosition;
-use crate::segment::{Publisher, check_preamble, checkpoint_path, preamble};
+use crate::segment::{Publisher, check_preamble, checkpoint_path, preamble, remove};
 use crate::vfs::{Vfs, VfsFile};
 
 /// The maximum size of one checkpoint chunk.
@@ -28,8 +28,11 @@ const WRITE_BYTES: usize = 256 * 1024;
 /// [`finish`](Self::finish), or if that call fails.
 pub struct CheckpointWriter<V: Vfs> {
     publisher: Publisher<V>,
+    vfs: V,
     dir: PathBuf,
     covers: LogPosition,
+    /// The checkpoints to delete once this one is on disk.
+    replaced: Vec<LogPosition>,
     buffer: Vec<u8>,
     checksum: u32,
     chunks: u64,
@@ -50,12 +53,18 @@ impl<V: Vfs> CheckpointWriter<V> {
         buffer.extend_from_slice(&checksum.to_le_bytes());
         Ok(Self {
             publisher,
+            vfs: vfs.clone(),
             dir: dir.to_path_buf(),
             covers,
+            replaced: Vec::new(),
             buffer,
             checksum,
             chunks: 0,
         })
+    }
+
+    pub(crate) fn replacing(self, replaced: Vec<LogPosition>) -> Self {
+        Self { replaced, ..self }
     }
 
     /// Adds a chunk. Small chunks are combined into larger writes.
@@ -98,6 +107,10 @@ impl<V: Vfs> CheckpointWriter<V> {
         self.buffer.extend_from_slice(&chunks);
         self.publisher.append(&self.buffer)?;
         self.publisher.finish()?;
+        for covers in self.replaced {
+            // A leftover file is harmless, and the next checkpoint retries its removal.
+            let _ = remove(&self.vfs, &path(&self.dir, covers.0));
+        }
         Ok(self.covers)
     }
 }

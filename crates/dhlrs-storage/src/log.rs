@@ -11,7 +11,7 @@ pub use opening::Repair;
 pub(crate) use opening::Tail;
 pub use pruning::{Prunable, PruneCheck, Pruned};
 
-use crate::checkpoint::CheckpointWriter;
+use crate::checkpoint::{CheckpointReader, CheckpointWriter};
 use crate::deferral::Deferral;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::{encode_frame, frame_bytes};
@@ -290,6 +290,26 @@ impl<V: Vfs> Log<V> {
         CheckpointWriter::new(&self.vfs, &self.dir, &self.id, covers)
     }
 
+    /// Like [`checkpoint`](Self::checkpoint). Once the new checkpoint is on disk, the writer deletes the earlier ones
+    /// whose first chunk passes the test, even if history is kept. The oldest checkpoint stays if the log begins there.
+    ///
+    /// # Errors
+    /// Fails like `checkpoint`.
+    pub fn checkpoint_replacing(
+        &self,
+        covers: LogPosition,
+        test: impl Fn(&[u8]) -> bool,
+    ) -> Result<CheckpointWriter<V>, StorageError> {
+        let has_start = self
+            .segments
+            .first()
+            .is_none_or(|segment| segment.first == 1);
+        let base = self.checkpoints()?.first().copied().filter(|_| !has_start);
+        let mut replaced = self.checkpoints_where(test)?;
+        replaced.retain(|own| Some(*own) != base && *own < covers);
+        Ok(self.checkpoint(covers)?.replacing(replaced))
+    }
+
     /// Makes the next batch begin a new segment. Segments are pruned whole, and [`RecoverFrom::Oldest`] reads all
     /// batches while the first segment is kept. So call this when a checkpoint covers all batches so far.
     pub fn end_segment(&mut self) {
@@ -336,6 +356,39 @@ impl<V: Vfs> Log<V> {
             .into_iter()
             .map(LogPosition)
             .collect())
+    }
+
+    /// Returns the last of [`checkpoints`](Self::checkpoints) whose first chunk passes the test. The test gets an empty
+    /// chunk for a checkpoint whose beginning is damaged.
+    ///
+    /// # Errors
+    /// Any file system error.
+    pub fn last_checkpoint(
+        &self,
+        test: impl Fn(&[u8]) -> bool,
+    ) -> Result<Option<LogPosition>, StorageError> {
+        Ok(self.checkpoints_where(test)?.pop())
+    }
+
+    /// Like [`last_checkpoint`](Self::last_checkpoint), but returns all positions, ascending.
+    fn checkpoints_where(
+        &self,
+        test: impl Fn(&[u8]) -> bool,
+    ) -> Result<Vec<LogPosition>, StorageError> {
+        let mut found = Vec::new();
+        for covers in self.checkpoints()? {
+            let reader = CheckpointReader::open(&self.vfs, &self.dir, &self.id, covers.0);
+            let passes = match reader
+                .and_then(|mut reader| reader.advance().map(|_| test(reader.chunk())))
+            {
+                // A new checkpoint may have replaced this one since the listing.
+                Err(error) if error.kind() == StorageErrorKind::Missing => false,
+                Err(error) if error.is_damage() => test(&[]),
+                passes => passes?,
+            };
+            found.extend(passes.then_some(covers));
+        }
+        Ok(found)
     }
 
     fn note_time(&mut self) {

@@ -18,6 +18,8 @@ pub enum RecoverFrom {
     /// The oldest valid checkpoint, or none if the log still has its first batch. This yields the most batches, for callers
     /// that need the changes as well as the state.
     Oldest,
+    /// The checkpoint at this position. If it is damaged, recovery starts as with [`Oldest`](Self::Oldest).
+    Checkpoint(LogPosition),
 }
 
 /// Reads a log back in pieces of bounded size: the chunks of one checkpoint in order, then batch after batch. Reading
@@ -62,8 +64,10 @@ impl<V: Vfs> Recovery<V> {
     ) -> Result<Self, StorageError> {
         let log_first = segments.first().map_or(1, |segment| segment.first);
         let mut candidates = list(vfs, dir)?.checkpoints;
-        if from == RecoverFrom::Newest {
-            candidates.reverse();
+        match from {
+            RecoverFrom::Newest => candidates.reverse(),
+            RecoverFrom::Oldest => {}
+            RecoverFrom::Checkpoint(wanted) => candidates.sort_by_key(|covers| *covers != wanted.0),
         }
         let mut skipped = Vec::new();
         let mut base = None;
@@ -108,7 +112,9 @@ impl<V: Vfs> Recovery<V> {
             skipped,
         };
         // If the log still has all its batches, the empty state is the oldest starting point.
-        if from == RecoverFrom::Oldest && log_first == 1 && covers > 0 {
+        let wants_oldest =
+            from != RecoverFrom::Newest && from != RecoverFrom::Checkpoint(LogPosition(covers));
+        if wants_oldest && log_first == 1 && covers > 0 {
             recovery.start_after(0, segments);
             match recovery.read_through() {
                 Ok(()) => {

@@ -18,3 +18,4 @@ pub(crate) mod rules;
 pub(crate) mod session;
 pub(crate) mod sync_schedule;
 pub(crate) mod ticket;
+pub(crate) mod watches;

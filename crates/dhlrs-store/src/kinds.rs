@@ -536,7 +536,21 @@ impl Kind {
     /// Returns the bytes of history that a checkpoint holds in addition to the tree: the signed event batches of a
     /// replica.
     pub(crate) fn history_bytes(&self) -> usize {
-        self.replica().map_or(0, |replica| replica.run_bytes)
+        self.history().1
+    }
+
+    /// Returns the number of a replica's newest compaction point, and [`history_bytes`](Self::history_bytes).
+    pub(crate) fn history(&self) -> (u64, usize) {
+        self.replica().map_or((0, 0), |replica| {
+            (replica.reducer.mark(), replica.run_bytes)
+        })
+    }
+
+    /// Logs how far the rules have read their sources, if a step is not logged yet.
+    pub(crate) fn log_rules_progress(&mut self, cx: &mut Context<'_>) {
+        if let Self::Ruled(own) = self {
+            own.log_last_step(&mut cx.rules());
+        }
     }
 }
 

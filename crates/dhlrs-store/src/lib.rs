@@ -80,7 +80,7 @@ pub use durable::deadline::Deadline;
 pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
 pub use durable::freshness::UpToDate;
 pub use durable::gap::GapCause;
-pub use durable::image::Image;
+pub use durable::image::{CheckpointRole, Image};
 pub use durable::lineage::INCARNATIONS_MAX;
 pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};

@@ -4,6 +4,7 @@ mod attributions;
 mod backlogs;
 mod capacity;
 mod change_log;
+mod checkpoints;
 mod checks;
 mod deferred_sync;
 mod derived;
@@ -447,6 +448,7 @@ impl Store {
             if let Some(standing) = self.kind.standing() {
                 self.state.tickets.note_standing(standing);
             }
+            self.note_compaction();
             let due = self.checkpoint_is_due();
             self.with_kind(|kind, cx| kind.seal(cx, now, due));
             self.sync_if_due(now);
@@ -458,6 +460,7 @@ impl Store {
                 self.forwarding().end_spared(out);
             }
             let State {
+                config,
                 head,
                 tickets,
                 checkpoint,
@@ -489,15 +492,19 @@ impl Store {
                     syncs,
                 }) => {
                     if due {
-                        checkpoint.begin(self.kind.history_bytes());
+                        checkpoint.begin(config, self.kind.history_bytes());
                     }
-                    checkpoint.bytes_since += records.iter().map(Vec::len).sum::<usize>();
+                    let is_routine = due
+                        && checkpoint
+                            .under_way
+                            .is_some_and(|attempt| attempt.is_routine);
+                    checkpoint.note_logged(records.iter().map(Vec::len).sum());
                     forwards.note_sealed(ticket, head);
                     out.push(Output::Persist {
                         ticket,
                         records,
                         syncs,
-                        attributions: self.take_attributions(due),
+                        attributions: self.take_attributions(is_routine),
                     });
                     // Writes of triggers that waited for room come before later requests.
                     self.execute_emitted(now, out);
@@ -514,31 +521,6 @@ impl Store {
         self.state.log_and_replay(Record::Incarnation(incarnation));
         self.kind.create(&mut self.state, &self.setup);
         self.state.phase = Phase::Open;
-    }
-
-    fn checkpoint_is_due(&self) -> bool {
-        let (state, history_bytes) = (&self.state, self.kind.history_bytes());
-        // In a strong store, the Raft group decides when to take a checkpoint.
-        self.kind.strong().is_none() && state.checkpoint.is_due(&state.config, history_bytes)
-    }
-
-    /// Drops the older checkpoint if it is no longer needed. A restart needs that checkpoint to refill the replay
-    /// window, until the window has moved past the newer checkpoint. A backlog needs the older checkpoint until the
-    /// spool has the changes between the two checkpoints.
-    fn prune_if_possible(&mut self, out: &mut Outputs) {
-        let (serving, head) = (&self.serving, &self.state.head);
-        // TTL renewals fill the log without advancing the replay window.
-        let is_overlong = head.deadlines.was_used
-            && self.state.checkpoint.bytes_since / 2 > self.state.config.limits.window_bytes_max;
-        let is_needed = |newest| {
-            let slowest = || serving.forwards.slowest();
-            !is_overlong && serving.watches.oldest() <= newest
-                || slowest().is_some_and(|slowest| slowest < newest)
-        };
-        // A power cut must not roll back the cursors that allowed the log to be pruned.
-        if self.state.tickets.unsynced.is_none() && self.state.checkpoint.prune(is_needed) {
-            out.push(Output::Prune);
-        }
     }
 
     /// Calls the kind with the other parts of the store.

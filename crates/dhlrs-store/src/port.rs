@@ -55,8 +55,8 @@ pub enum Input {
     PersistFailed { message: String },
     /// The attempt to write a checkpoint has ended.
     ///
-    /// During the first read of the log, send this input once after the records that the newest checkpoint covers,
-    /// unless the read started at that checkpoint.
+    /// During the first read of the log, send this input once after the records that the newest routine checkpoint
+    /// covers, unless the read started at that checkpoint or a later one.
     Checkpointed { is_written: bool },
     /// A resolver call has finished.
     Resolved {
@@ -211,14 +211,15 @@ pub enum Output {
         syncs: bool,
         attributions: AttributionBatch,
     },
-    /// Write this checkpoint, then pass in [`Input::Checkpointed`].
+    /// Write this checkpoint in place of any extra one, then pass in [`Input::Checkpointed`].
     Checkpoint {
         /// The last commit group that the checkpoint covers.
         ticket: u64,
         /// The content, which the driver encodes while it writes.
         image: Box<Image>,
     },
-    /// Delete all checkpoints except the newest, and the part of the log that precedes the newest checkpoint.
+    /// Delete the checkpoints and the part of the log that precede the newest routine checkpoint. See
+    /// [`CheckpointRole`](crate::CheckpointRole).
     Prune,
     /// A new tree is published: readers see it from now on.
     Published { tree: Snapshot, revision: Revision },

@@ -281,7 +281,8 @@ impl State {
             let result = Err(unavailable.clone());
             out.push(Output::Answer { id, result });
         }
-        self.checkpoint.under_way = false;
+        self.checkpoint.under_way = None;
+        self.checkpoint.is_wanted = false;
     }
 
     /// Returns the refusal for a store that currently accepts no writes. The refusal consumes no session counter, so

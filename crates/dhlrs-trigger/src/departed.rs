@@ -2,6 +2,7 @@
 
 use dhlrs_bag::{Change, ChangeKind, NodeId};
 use dhlrs_path::DEPTH_MAX;
+use serde::{Deserialize, Serialize};
 
 use crate::reach::loses_children;
 
@@ -10,7 +11,7 @@ pub const DEPARTED_NODES_MAX: usize = 262_144;
 
 /// Records the descendants of the bags that one revision removed, with the parent of each descendant. A change reports
 /// only the removed bag. This record is needed to tell whether a subscribed node was inside that bag.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Departed {
     nodes: Vec<(NodeId, NodeId)>,
     is_incomplete: bool,

@@ -1,6 +1,8 @@
 //! Expands the insertion, removal or move of a whole branch into one change per node. Subscribers to paths inside the
 //! branch receive these changes.
 
+mod packed;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 

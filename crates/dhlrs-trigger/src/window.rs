@@ -2,12 +2,14 @@
 
 mod entries;
 mod entry;
+pub(crate) mod saved;
 
 use std::sync::Arc;
 
 use dhlrs_bag::{AttributeChange, Change, ChangeKind, Changes, NodeId, Shown, Value};
 
 use self::entries::Entries;
+use self::entry::Entry;
 use crate::departed::Departed;
 use crate::error::{WindowError, WindowErrorKind};
 use crate::reach::{Selector, ancestors_before};
@@ -149,14 +151,20 @@ impl Window {
         if changes.list.is_empty() {
             return Ok(());
         }
-        self.entries.push(changes, departed, is_overlay);
+        let count = changes.list.len();
+        self.add(Entry::new(changes, departed, is_overlay), count);
+        Ok(())
+    }
+
+    /// Adds an entry of `count` changes, and evicts the oldest entries if a limit is exceeded.
+    fn add(&mut self, entry: Entry, count: usize) {
+        self.entries.push(entry, count);
         while self.entries.len() > 1
             && (self.entries.changes > self.limits.changes_max
                 || self.entries.bytes > self.limits.bytes_max)
         {
             self.drop_oldest();
         }
-        Ok(())
     }
 
     /// Estimates the memory that [`shrink_to`](Self::shrink_to) can free.

@@ -220,22 +220,16 @@ impl Process {
             Output::Checkpoint {
                 store,
                 ticket,
-                image,
-            } => match self.kept(&store).log.replace(ticket, &image) {
-                Some(changes) => self.commit_to_log(
-                    changes,
-                    Input::Checkpointed {
-                        store,
-                        is_written: true,
-                    },
-                ),
-                None => {
-                    return Some(Input::Checkpointed {
-                        store,
-                        is_written: false,
-                    });
-                }
-            },
+                mut image,
+            } => {
+                image.drop_window();
+                let Some(changes) = self.kept(&store).log.replace(ticket, &image) else {
+                    let is_written = false;
+                    return Some(Input::Checkpointed { store, is_written });
+                };
+                let is_written = true;
+                self.commit_to_log(changes, Input::Checkpointed { store, is_written });
+            }
             Output::Blob {
                 store,
                 job,

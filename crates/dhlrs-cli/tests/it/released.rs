@@ -163,6 +163,41 @@ fn replicas_export_the_same_and_end_equal() {
 }
 
 #[test]
+fn replicas_of_all_releases_sync_with_each_other_and_share_new_records() {
+    let releases = COMMITS.map(Release::new);
+    let mut nodes: Vec<Server> = Vec::new();
+    for release in &releases {
+        let (dir, name) = (
+            release.directory("left"),
+            format!("of{}/main", release.commit),
+        );
+        let mut words = vec!["--name", &name, "--data", text(&dir), "--store", FIELD];
+        words.extend(
+            nodes
+                .last()
+                .iter()
+                .flat_map(|last| ["--connect", last.url.as_str()]),
+        );
+        let node = release.world.serve(&words);
+        let record = format!("//field/new.of{}", release.commit);
+        release.ask(
+            &node,
+            &["set", &record, "--type", "json", r#"{"a":1,"b":{"c":2}}"#],
+        );
+        nodes.push(node);
+    }
+    let first = &releases[0];
+    until_equal(&first.world, &Vec::from_iter(&nodes));
+    for node in &nodes {
+        for commit in COMMITS {
+            let record = first.ask(node, &["get", &format!("//field/new.of{commit}")]);
+            assert_eq!(json(&record), json(r#"{"a":1,"b":{"c":2}}"#));
+        }
+        assert_eq!(first.ask(node, &["get", "//field/a.b.c.d.e.f.g"]), "deep\n");
+    }
+}
+
+#[test]
 fn a_store_that_was_refused_opens_and_gives_all_to_a_newcomer() {
     let release = Release::new("24864c5");
     let server = release.open("refused", FIELD, &[]);

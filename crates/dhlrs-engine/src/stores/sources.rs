@@ -80,6 +80,30 @@ impl Stores {
         }
     }
 
+    /// Calls [`Store::prepare_stop`] for each store. Returns whether any store waits.
+    pub(crate) fn prepare_stop(&mut self) -> bool {
+        let mut waits = false;
+        for name in self.names() {
+            let followers = self.followers(&name);
+            let revision = self.get(&name).map_or(0, |store| store.revision().number);
+            let mut readers = followers.iter().filter_map(|reader| self.get(reader));
+            let is_processed =
+                !self.awaits_stores && readers.all(|reader| reader.has_processed(&name, revision));
+            if self
+                .get_mut(&name)
+                .is_some_and(|store| store.prepare_stop(is_processed))
+            {
+                waits = true;
+                for reader in &followers {
+                    self.get_mut(reader)
+                        .into_iter()
+                        .for_each(Store::log_rules_progress);
+                }
+            }
+        }
+        waits
+    }
+
     /// Returns the rule stores that read a store, directly or through other rule stores.
     fn followers(&self, store: &StoreName) -> Vec<StoreName> {
         let followers = self

@@ -12,7 +12,7 @@ use dhlrs_storage::{
     DataDir, Log, LogOptions, LogPosition, RecoverFrom, Recovered as Piece, Recovery, Salvaged,
     StorageError, StorageErrorKind, Vfs,
 };
-use dhlrs_store::{Recovered, Replication, Salvage};
+use dhlrs_store::{CheckpointRole, Recovered, Replication, Salvage};
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
@@ -194,12 +194,13 @@ impl Worker {
         Ok(())
     }
 
-    /// Replays the log from the oldest retained checkpoint. The changes since then fill the replay
-    /// window, from which watches resume.
+    /// Replays the log from the newest self-contained checkpoint, or else from the oldest checkpoint.
     fn recover<V: Vfs>(&self, log: &Log<V>) -> Result<(), Failed> {
-        let mut recovery = log.recover(RecoverFrom::Oldest)?;
-        let is_first = self.recoveries.get() == 0;
-        let newest = log.checkpoints()?.pop().filter(|_| is_first);
+        let start = log.last_checkpoint(|chunk| CheckpointRole::of(chunk).is_self_contained())?;
+        let mut recovery =
+            log.recover(start.map_or(RecoverFrom::Oldest, RecoverFrom::Checkpoint))?;
+        let newest = log.last_checkpoint(|chunk| !CheckpointRole::of(chunk).is_extra())?;
+        let newest = newest.filter(|_| self.recoveries.get() == 0);
         let mut records = Vec::new();
         let mut bytes = 0;
         while let Some(piece) = recovery.next_piece()? {
@@ -231,16 +232,19 @@ impl Worker {
                 }
             }
         }
-        self.warn_of_losses(&recovery);
+        self.warn_of_losses(&recovery, start);
         self.recovered(Recovered::Records(records), true)?;
         Ok(())
     }
 
-    fn warn_of_losses<V: Vfs>(&self, recovery: &Recovery<V>) {
+    /// `start` is the checkpoint that the recovery has tried first. `None`: it has tried the oldest.
+    fn warn_of_losses<V: Vfs>(&self, recovery: &Recovery<V>, start: Option<LogPosition>) {
         let (store, covers) = (&self.store, recovery.covers());
+        let has_gone_back =
+            start.is_some_and(|start| covers < start) && recovery.skipped().len() == 1;
         for damaged in recovery.skipped() {
             let error = Cause(damaged);
-            if covers == LogPosition::START {
+            if covers == LogPosition::START || has_gone_back {
                 warn!(%store, %error, "a damaged checkpoint was skipped; the log has all of its changes");
                 continue;
             }

@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{CheckpointWriter, DataDir, Log, LogPosition, PruneCheck, StorageError, Vfs};
-use dhlrs_store::Image;
+use dhlrs_store::{CheckpointRole, Image};
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -151,7 +151,9 @@ impl<V: Vfs> OpenLog<V> {
     fn checkpoint(&self, image: Box<Image>) -> Option<JoinHandle<()>> {
         let covers: LogPosition = self.log.durable();
         let (store, inputs) = (self.worker.store.clone(), self.worker.inputs.clone());
-        let writer = self.log.checkpoint(covers);
+        let writer = self
+            .log
+            .checkpoint_replacing(covers, |chunk| CheckpointRole::of(chunk).is_extra());
         let write = move || {
             let written = writer
                 .map_err(|error| Cause(&error).to_string())
@@ -180,13 +182,14 @@ impl<V: Vfs> OpenLog<V> {
         }
     }
 
-    /// Verifies the newest checkpoint on a separate thread, so that no commit group has to wait. Older files are
+    /// Verifies the newest routine checkpoint on a separate thread, so that no commit group has to wait. Older files are
     /// deleted only if the checkpoint is intact.
     fn check(&self) -> Option<JoinHandle<()>> {
-        let check = self.log.checkpoints().and_then(|all| match all.last() {
-            Some(newest) => self.log.check_prune(*newest).map(Some),
-            None => Ok(None),
-        });
+        let newest = self
+            .log
+            .last_checkpoint(|chunk| !CheckpointRole::of(chunk).is_extra());
+        let check =
+            newest.and_then(|newest| newest.map(|keep| self.log.check_prune(keep)).transpose());
         let (store, jobs) = (self.worker.store.clone(), self.worker.to_jobs.clone());
         let berth = self.berth.clone();
         let read = move |check: PruneCheck<V>| match check.run() {

@@ -15,7 +15,7 @@ use dhlrs_transport::Channel;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::{Duration, MissedTickBehavior, interval, sleep_until, timeout};
+use tokio::time::{Duration, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use crate::clock::Clock;
@@ -550,6 +550,7 @@ impl Driver {
             warn!("some connections were closed with unsent messages");
             tasks.shutdown().await;
         }
+        self.write_last_checkpoints().await;
         // Wait for spool operations, because they hold the lock of the data directory.
         while self.state.work.join_next().await.is_some() {}
         // Drain the disks' last results, so that no thread blocks on a full queue.
@@ -564,5 +565,19 @@ impl Driver {
         let from_disks = &mut self.from_disks;
         let take = async { while from_disks.recv().await.is_some() {} };
         tokio::join!(close, take);
+    }
+
+    /// Writes the checkpoints that shorten the next start.
+    async fn write_last_checkpoints(&mut self) {
+        while self.engine.prepare_stop() {
+            self.handle(Input::Tick);
+            self.end_turn();
+            tokio::select! {
+                Some(input) = self.from_disks.recv() => self.disk_input(input),
+                Some(done) = self.state.work.join_next() => self.worked(done),
+                // The tick itself may have ended the wait.
+                () = sleep(Duration::from_millis(LOOK_MS)) => {}
+            }
+        }
     }
 }

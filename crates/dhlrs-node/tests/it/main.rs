@@ -34,6 +34,7 @@ mod rooted_topics;
 mod rules;
 mod searches;
 mod starting;
+mod stops;
 mod structs;
 mod sync;
 mod topic_histories;

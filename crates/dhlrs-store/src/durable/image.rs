@@ -12,6 +12,7 @@ use dhlrs_bag::{Attributes, ImageCounters, ImageRow, Name, NodeId, Snapshot, Val
 use dhlrs_wire::Incarnation;
 use serde::{Deserialize, Serialize};
 
+use crate::durable::checkpoint::Schedule;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
 use crate::durable::deadline::Deadline;
 use crate::durable::entry::{push_piece, split_piece};
@@ -20,6 +21,7 @@ use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{KeyedWrite, SessionId, SessionImage, StoredKey};
+use crate::durable::watches::WatchesImage;
 use crate::error::{StoreError, StoreErrorKind};
 
 use dhlrs_codec as codec;
@@ -47,6 +49,43 @@ pub struct Image {
     pub(crate) tree: Snapshot,
     pub(crate) kind: KindImage,
     pub(crate) encoded_bytes: ImageBytes,
+    pub(crate) role: CheckpointRole,
+    /// The replay window. `None`: the checkpoint is not self-contained.
+    pub(crate) watches: Option<WatchesImage>,
+}
+
+/// The role of a checkpoint in its log. The default is a routine checkpoint that is not self-contained.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct CheckpointRole {
+    pub(crate) is_self_contained: bool,
+    /// The schedule of the routine checkpoints, which an extra checkpoint does not change. `None`: this checkpoint is
+    /// routine.
+    pub(crate) schedule: Option<Schedule>,
+}
+
+impl CheckpointRole {
+    /// Reads the role from the first chunk of a checkpoint.
+    #[must_use]
+    pub fn of(first_chunk: &[u8]) -> Self {
+        match parts(first_chunk).nth(1) {
+            Some(Ok(Part::Role(role))) => role,
+            _ => Self::default(),
+        }
+    }
+
+    /// Whether no watch, backlog or rule needs the log before the checkpoint. A store starts from the newest such
+    /// checkpoint, or else from the oldest checkpoint.
+    #[must_use]
+    pub const fn is_self_contained(self) -> bool {
+        self.is_self_contained
+    }
+
+    /// Whether the checkpoint only shortens the next start. The next checkpoint replaces it, and the log is not pruned
+    /// up to it.
+    #[must_use]
+    pub const fn is_extra(self) -> bool {
+        self.schedule.is_some()
+    }
 }
 
 /// The size of a snapshot. The encoding thread counts the bytes, and the store reads the total when encoding has
@@ -105,9 +144,25 @@ pub(crate) enum Part {
     Interrupted(SessionId),
     KeyedInSeries(StoredKey),
     Lineage(Box<Lineage>),
+    /// The second part of an image, unless the role is the default.
+    Role(CheckpointRole),
+    /// A piece of the encoded replay window. These parts come last.
+    Watches(
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "dhlrs_codec::bounded_bytes::<_, CHUNK_BYTES>"
+        )]
+        Vec<u8>,
+    ),
 }
 
 impl Image {
+    /// Leaves out the replay window, for a driver whose watches never resume after a restart.
+    pub fn drop_window(&mut self) {
+        self.watches = None;
+        self.role.is_self_contained = false;
+    }
+
     /// Returns the encoded image in chunks of at most 4 MiB.
     ///
     /// # Errors
@@ -149,7 +204,20 @@ impl Image {
         let nodes = self.tree.image().flat_map(row_parts);
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
+        let has_role = self.role.is_self_contained || self.role.is_extra();
+        let watches = self
+            .watches
+            .iter()
+            .flat_map(|watches| match watches.encode() {
+                Ok(bytes) => Vec::from_iter(
+                    bytes
+                        .chunks(CHUNK_BYTES)
+                        .map(|piece| Ok(Part::Watches(piece.to_vec()))),
+                ),
+                Err(error) => vec![Err(error)],
+            });
         let mut parts = std::iter::once(head)
+            .chain(has_role.then_some(Part::Role(self.role)))
             .chain([Part::Lineage(Box::new(self.lineage.clone()))])
             .chain(sessions)
             .chain(self.interrupted.iter().copied().map(Part::Interrupted))
@@ -165,7 +233,8 @@ impl Image {
             .chain(deadlines.map(|(id, deadline)| Part::Deadline(*id, *deadline)))
             .chain(nodes)
             .map(Ok)
-            .chain(replica);
+            .chain(replica)
+            .chain(watches);
         std::iter::from_fn(move || {
             let mut chunk = Vec::new();
             for part in parts.by_ref() {

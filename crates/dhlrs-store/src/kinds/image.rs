@@ -8,7 +8,7 @@ use dhlrs_wire::Incarnation;
 
 use crate::config::Replication;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
-use crate::durable::image::{Part, parts};
+use crate::durable::image::{CheckpointRole, Part, parts};
 use crate::durable::lineage::Lineage;
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::error::{StoreError, StoreErrorKind};
@@ -41,6 +41,11 @@ pub(crate) struct ImageReader {
     rules: Option<RuleOptions>,
     progress: Progress,
     mirror: Option<Box<Mirror>>,
+    pub(crate) role: CheckpointRole,
+    /// Whether the replay window is collected in `watches`.
+    pub(crate) wants_watches: bool,
+    /// The encoded replay window. `None`: its first piece has not been read.
+    pub(crate) watches: Option<Vec<u8>>,
     /// The restored state. `None` until the first record or the end of the log was reached.
     pub(crate) restored: Option<Restored>,
 }
@@ -73,6 +78,13 @@ impl ImageReader {
                 } => {
                     self.head = Some((revision, incarnation));
                     self.nodes = Some(Restore::new(counters, Bag::SEED));
+                }
+                Part::Role(role) => self.role = role,
+                Part::Watches(piece) => {
+                    let watches = self.watches.get_or_insert_default();
+                    if self.wants_watches {
+                        watches.extend(piece);
+                    }
                 }
                 Part::HadDeadlines => self.deadlines.was_used = true,
                 Part::Deadline(id, deadline) => self.deadlines.set(id, Some(deadline), 0),

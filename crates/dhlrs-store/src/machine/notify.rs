@@ -78,13 +78,7 @@ impl Store {
         }
         self.with_kind(|kind, cx| kind.durable(cx, now, ticket.signed, out));
         if let Some(image) = image {
-            self.serving.forwards.cut_at(revision);
-            self.state.checkpoint.newest = Some(revision);
-            self.state.checkpoint.image_bytes = image.encoded_bytes.clone();
-            out.push(Output::Checkpoint {
-                ticket: ticket.number,
-                image,
-            });
+            self.write_checkpoint(ticket.number, image, out);
         }
         self.prune_if_possible(out);
     }
@@ -97,7 +91,7 @@ impl Store {
             inside,
             lost,
         } = batch;
-        self.state.checkpoint.changes_since += changes.list.len();
+        self.state.checkpoint.schedule.changes_since += changes.list.len();
         let replaced_before = self.serving.reads.replaced;
         let replaced = &mut self.serving.reads.replaced;
         replaced.note(&changes, lost.bytes, self.state.published.tree.len());

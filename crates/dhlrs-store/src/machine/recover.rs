@@ -1,10 +1,11 @@
-//! Recovery: rebuilds head from a checkpoint and the log after it. It uses the newest checkpoint from which the replay
-//! window can still be refilled.
+//! Recovery: rebuilds head from a checkpoint and the log after it. The replay window is restored from the checkpoint,
+//! and refilled from the log.
 
 use dhlrs_clock::Time;
 
-use crate::durable::checkpoint::Checkpointing;
+use crate::durable::checkpoint::Schedule;
 use crate::durable::record::Record;
+use crate::durable::watches::SavedWatches;
 use crate::error::StoreError;
 use crate::kinds::Kind;
 use crate::kinds::image::{ImageReader, Restored};
@@ -63,6 +64,7 @@ impl Store {
             Recovered::Image(chunk) => {
                 if !self.state.was_open {
                     self.state.checkpoint.image_bytes.add(chunk.len());
+                    self.recovery.reader.wants_watches = true;
                 }
                 self.recovery.reader.push(&chunk)
             }
@@ -74,19 +76,17 @@ impl Store {
         }
     }
 
-    /// Records that a checkpoint covers the records that were read so far. Without this, each start would write another
+    /// Records that a routine checkpoint covers the records that were read so far. Without this, each start would write another
     /// checkpoint, and a node that restarts often would never prune.
     pub(super) fn found_checkpoint(&mut self) {
         let Some(Restored { head, kind }) = &self.recovery.reader.restored else {
             return;
         };
         self.serving.forwards.cut_at(head.revision);
-        self.state.checkpoint = Checkpointing {
+        self.state.checkpoint.schedule = Schedule {
             history_bytes: kind.history_bytes(),
             newest: Some(head.revision),
-            is_inherited: true,
-            image_bytes: self.state.checkpoint.image_bytes.clone(),
-            ..Checkpointing::default()
+            ..Schedule::default()
         };
     }
 
@@ -130,18 +130,23 @@ impl Store {
             let mut committer = Committer::new(serving);
             committer.derivations.take_if(|_| !*derives);
             let makes_replica = matches!(record, Record::Replica { .. });
-            let Some(batch) = committer.commit(head, kind, &state.config, record)? else {
-                if head.deadlines.was_used && !state.was_open {
-                    state.checkpoint.bytes_since += bytes.len();
+            let batch = committer.commit(head, kind, &state.config, record)?;
+            if !state.was_open {
+                state.checkpoint.note_history(kind.history());
+                if batch.is_some() || head.deadlines.was_used {
+                    state.checkpoint.note_logged(bytes.len());
+                } else {
+                    state.checkpoint.replay_bytes += bytes.len();
                 }
+            }
+            let Some(batch) = batch else {
                 if makes_replica {
                     kind.use_policies(&state.policies, head);
                 }
                 continue;
             };
             if !state.was_open {
-                state.checkpoint.bytes_since += bytes.len();
-                state.checkpoint.changes_since += batch.changes.list.len();
+                state.checkpoint.schedule.changes_since += batch.changes.list.len();
                 serving.refill(head, batch);
             } else if is_unpublished(batch.changes.meta.revision) {
                 state.tickets.tell(batch);
@@ -266,14 +271,24 @@ fn restored<'r>(
     serving: &mut Serving,
 ) -> Result<&'r mut Restored, StoreError> {
     let is_first = reader.restored.is_none();
+    let (role, watches) = (reader.role, reader.watches.take());
     let restored = reader.restored(state.config.replication.as_ref())?;
     if is_first {
         (restored.kind).use_policies(&state.policies, &mut restored.head);
     }
     if is_first && !state.was_open {
         serving.watches.begin_history(restored.head.revision);
+        if let Some(bytes) = watches {
+            serving.watches.restore(SavedWatches::decode(&bytes)?);
+        }
         serving.forwards.begin_history(&restored.head);
-        state.checkpoint.history_bytes = restored.kind.history_bytes();
+        state.checkpoint.replay_bytes = 0;
+        state.checkpoint.history = restored.kind.history();
+        state.checkpoint.schedule = role.schedule.unwrap_or(Schedule {
+            history_bytes: restored.kind.history_bytes(),
+            newest: role.is_self_contained.then_some(restored.head.revision),
+            ..Schedule::default()
+        });
     }
     Ok(restored)
 }

@@ -65,6 +65,22 @@ impl Store {
         })
     }
 
+    /// Whether the rules of this store have processed a source up to this revision, and no other rules read their results.
+    #[must_use]
+    pub fn has_processed(&self, source: &StoreName, revision: u64) -> bool {
+        let processed = self.kind.rules().and_then(|rules| rules.processed(source));
+        self.is_open()
+            && processed == Some(revision)
+            && !self.serving.readers.is_read(&self.state.config.name)
+    }
+
+    /// Logs how far the rules have read, before a source drops the means to replay those revisions.
+    pub fn log_rules_progress(&mut self) {
+        if self.is_open() {
+            self.with_kind(|kind, cx| kind.log_rules_progress(cx));
+        }
+    }
+
     /// Notifies the rules that the other stores of the process have changed.
     fn note_process(&mut self) {
         if let Kind::Ruled(ruled) = &mut self.kind {

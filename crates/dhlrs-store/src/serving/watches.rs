@@ -22,6 +22,7 @@ use dhlrs_wire::{
 };
 
 use crate::config::Limits;
+use crate::durable::watches::{SavedWatches, WatchesImage};
 use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::serving::derivations::Derivations;
@@ -128,6 +129,23 @@ impl Watches {
     pub(crate) fn begin_history(&mut self, revision: u64) {
         self.branches = Branches::default();
         self.window = Window::new(revision + 1, self.limits);
+    }
+
+    /// Takes a snapshot of the replay window for a checkpoint.
+    pub(crate) fn image(&self) -> WatchesImage {
+        WatchesImage {
+            window: self.window.image(),
+            packed: self.branches.packed().cloned().collect(),
+            branches: self.branches.unpacked().collect(),
+            branch_bytes_max: self.branch_bytes_max,
+        }
+    }
+
+    /// Continues the history of a checkpoint.
+    pub(crate) fn restore(&mut self, saved: SavedWatches) {
+        self.window = Window::restore(saved.window, self.limits);
+        self.branches = Branches::restore(saved.branches);
+        self.branches.forget_before(self.window.oldest());
     }
 
     /// Adds a revision of the log to the replay window. The revision was published before, so no watch is notified of

@@ -270,6 +270,8 @@ impl Head {
             deadlines: self.deadlines.image(),
             tree: self.bag.snapshot(),
             kind,
+            role: Default::default(),
+            watches: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! A checkpoint is the state at the end of a ticket, no more and no less.
 
-use dhlrs_store::{Input, Output};
+use dhlrs_store::{CheckpointRole, Input, Output};
 
 use dhlrs_wire::{RefusalKind, Reply, Request};
 
@@ -133,21 +133,24 @@ fn the_caller_is_notified_when_its_checkpoint_is_not_written() {
 }
 
 #[test]
-fn a_checkpoint_that_watches_still_need_the_one_before_of_is_refused() {
+fn a_requested_checkpoint_is_extra_while_the_history_needs_the_log() {
     let mut bench = Bench::of(small(), resolvers());
-    bench.set("a", 0);
-    let asked = bench.request_of(local(), Request::Checkpoint);
-    bench.handle(Input::Checkpointed { is_written: true });
-    assert_eq!(bench.answer(asked), Some(Ok(Reply::Done)));
-    bench.set("a", 1);
-    let refused = bench.ask(local(), Request::Checkpoint).unwrap_err();
-    assert_eq!(refused.kind(), RefusalKind::Overloaded);
-    for n in 2..30 {
-        bench.set("a", n);
+    let mut written = 0;
+    for (writes, is_extra) in [(1, false), (1, true), (1, true), (19, false)] {
+        for _ in 0..writes {
+            written += 1;
+            bench.set("a", written);
+        }
+        let asked = bench.request_of(local(), Request::Checkpoint);
+        bench.handle(Input::Checkpointed { is_written: true });
+        assert_eq!(bench.answer(asked), Some(Ok(Reply::Done)));
+        let (chunks, _) = bench.image.as_ref().unwrap();
+        assert_eq!(
+            CheckpointRole::of(&chunks[0]).is_extra(),
+            is_extra,
+            "after {written} writes"
+        );
     }
-    let asked = bench.request_of(local(), Request::Checkpoint);
-    bench.handle(Input::Checkpointed { is_written: true });
-    assert_eq!(bench.answer(asked), Some(Ok(Reply::Done)));
 }
 
 #[test]

@@ -75,6 +75,7 @@ mod saved_records;
 mod sessions;
 mod stalls;
 mod standing;
+mod starts;
 mod stranger;
 mod topic_checkpoints;
 mod translation;

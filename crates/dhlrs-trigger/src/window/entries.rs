@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use dhlrs_bag::Changes;
 
 use super::entry::Entry;
-use crate::departed::Departed;
 
 /// An entry is packed when this many changes have followed it.
 const UNPACKED_CHANGES: u32 = 1024;
@@ -70,12 +69,21 @@ impl Entries {
         self.memory_bytes.load(Relaxed) - self.last().map_or(0, Entry::memory_bytes)
     }
 
-    pub(super) fn push(&mut self, changes: Arc<Changes>, departed: Departed, is_overlay: bool) {
-        let count = changes.list.len();
+    /// Returns each entry with the number of its changes.
+    pub(super) fn counted(&self) -> impl Iterator<Item = (&Entry, u32)> {
+        self.queue
+            .iter()
+            .scan(self.dropped_changes, |before, entry| {
+                let before = std::mem::replace(before, entry.changes_upto);
+                Some((entry, entry.changes_upto.wrapping_sub(before)))
+            })
+    }
+
+    pub(super) fn push(&mut self, mut entry: Entry, count: usize) {
         let before = self
             .last()
             .map_or(self.dropped_changes, |last| last.changes_upto);
-        let entry = Entry::new(changes, departed, is_overlay, before);
+        entry.changes_upto = before.wrapping_add(count as u32);
         self.changes += count;
         self.bytes += entry.bytes;
         *self.memory_bytes.get_mut() += entry.memory_bytes();

@@ -3,8 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use dhlrs_bag::{CAUSE_SUBSCRIBERS_MAX, Changes, REASON_BYTES_MAX};
+use serde::{Deserialize, Serialize};
 
-use super::change_bytes;
+use super::{change_bytes, is_overlay};
 use crate::departed::Departed;
 
 /// A larger change stays unpacked, because it shares its long values with the tree. A smaller one is also within the
@@ -12,10 +13,12 @@ use crate::departed::Departed;
 const PACKED_CHANGE_BYTES_MAX: usize = 1024;
 
 // Invariant: `unpacked` or `packed` is set.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) revision: u64,
     pub(super) is_overlay: bool,
+    /// Whether changes of derived values follow the stored changes.
+    ends_with_overlay: bool,
     /// The number of changes in this entry and all earlier ones, modulo 2^32.
     pub(super) changes_upto: u32,
     /// The size that counts towards the window's limit, whether the entry is packed or not.
@@ -25,23 +28,74 @@ pub(super) struct Entry {
     packed: Option<Box<[u8]>>,
 }
 
+/// An entry as a checkpoint stores it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct SavedEntry {
+    revision: u64,
+    /// The number of changes.
+    pub(super) count: u32,
+    /// [`Entry::bytes`].
+    bytes: u32,
+    departed: Option<Box<Departed>>,
+    /// The encoded [`Changes`].
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, { usize::MAX }>"
+    )]
+    packed: Vec<u8>,
+}
+
+impl From<SavedEntry> for Entry {
+    fn from(saved: SavedEntry) -> Self {
+        let departed_bytes = saved.departed.as_deref().map_or(0, Departed::bytes);
+        Self {
+            revision: saved.revision,
+            is_overlay: false,
+            ends_with_overlay: false,
+            changes_upto: 0,
+            bytes: departed_bytes.max(saved.bytes as usize),
+            departed: saved.departed,
+            unpacked: OnceLock::new(),
+            packed: Some(saved.packed.into()),
+        }
+    }
+}
+
 impl Entry {
-    pub(super) fn new(
-        changes: Arc<Changes>,
-        mut departed: Departed,
-        is_overlay: bool,
-        changes_before: u32,
-    ) -> Self {
+    pub(super) fn new(changes: Arc<Changes>, mut departed: Departed, is_all_overlay: bool) -> Self {
         departed.sort();
         Self {
             revision: changes.meta.revision,
-            is_overlay,
-            changes_upto: changes_before.wrapping_add(changes.list.len() as u32),
+            is_overlay: is_all_overlay,
+            ends_with_overlay: changes.list.last().is_some_and(is_overlay),
+            changes_upto: 0,
             bytes: changes.list.iter().map(change_bytes).sum::<usize>() + departed.bytes(),
             departed: (!departed.is_empty()).then(|| Box::new(departed)),
             unpacked: changes.into(),
             packed: None,
         }
+    }
+
+    /// Encodes an entry of `count` changes. Derived values are left out, because a later process computes its own.
+    /// `None`: the changes exceed a limit of the decoder.
+    pub(super) fn save(&self, count: u32) -> Option<SavedEntry> {
+        let (packed, count) = match &self.packed {
+            Some(packed) if !self.ends_with_overlay => (packed.to_vec(), count),
+            _ => {
+                let mut changes = Arc::unwrap_or_clone(self.peek());
+                while changes.list.pop_if(|change| is_overlay(change)).is_some() {}
+                let packed = dhlrs_codec::encode(&changes, usize::MAX).ok()?;
+                dhlrs_codec::decode::<Changes>(&packed, usize::MAX).ok()?;
+                (packed, changes.list.len() as u32)
+            }
+        };
+        Some(SavedEntry {
+            revision: self.revision,
+            count,
+            bytes: self.bytes.try_into().ok()?,
+            departed: self.departed.clone(),
+            packed,
+        })
     }
 
     /// Returns the changes. If they have to be unpacked, `note` gets the bytes of memory that this adds.
@@ -109,7 +163,7 @@ fn pack(changes: &Changes) -> Option<Box<[u8]>> {
     Some(bytes.as_slice().into())
 }
 
-/// The bytes never leave memory, and [`pack`] has checked the decoder's limits.
+/// [`pack`] or [`Entry::save`] has checked the decoder's limits.
 fn unpack(bytes: &[u8]) -> Changes {
     dhlrs_codec::decode(bytes, usize::MAX).unwrap_or_else(|_| Changes {
         meta: dhlrs_bag::Meta::default(),

@@ -189,6 +189,7 @@ impl<'a> Pass<'a> {
     /// Returns whether the replay goes on.
     fn take(&mut self, piece: LogPiece<'_>) -> Result<bool, Refusal> {
         match piece {
+            LogPiece::Chunk(_) if self.image.watches.is_some() => Ok(true),
             LogPiece::Chunk(chunk) => {
                 self.chunk_bytes += chunk.len() as u64;
                 self.check_memory(self.chunk_bytes * TREE_BYTES_PER_CHUNK_BYTE)?;

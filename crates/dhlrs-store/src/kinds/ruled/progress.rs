@@ -39,6 +39,28 @@ impl Ruled {
         self.progress = Some(progress).filter(|own| !own.revisions.is_empty());
     }
 
+    /// Returns the revision of a source that the last step has processed. `None`: there was no such step.
+    pub(crate) fn processed(&self, source: &StoreName) -> Option<u64> {
+        self.sources
+            .get(source)
+            .map(|seen| seen.revision)
+            .filter(|_| self.has_begun())
+    }
+
+    /// Logs the progress if the last step went unlogged.
+    pub(crate) fn log_last_step(&mut self, cx: &mut RuleContext<'_>) {
+        let mut logged = self
+            .progress
+            .iter()
+            .flat_map(|progress| &progress.revisions);
+        let is_behind = logged.any(|(store, revision)| {
+            StoreName::new(store).is_ok_and(|store| self.processed(&store) > Some(*revision))
+        });
+        if is_behind {
+            self.log_progress(cx, true);
+        }
+    }
+
     /// Logs the progress. Call it before the edits of a step: if a crash loses those edits, the first step after the
     /// restart finds the same difference.
     pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>, has_edits: bool) {

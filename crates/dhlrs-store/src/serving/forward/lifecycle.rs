@@ -113,6 +113,12 @@ impl Forwarding<'_> {
         }
     }
 
+    /// Whether a checkpoint would end a forward or publication that is no longer configured.
+    pub(crate) fn has_spared(&self) -> bool {
+        self.forwards.spooling.spares_orphans
+            && !(self.unknown_forwards().is_empty() && self.unknown_topics().is_empty())
+    }
+
     /// Removes the forwards and publications that were kept at start-up although they are no longer configured. Call it
     /// before a checkpoint, because their backlogs would be incomplete after the checkpoint.
     pub(crate) fn end_spared(&mut self, out: &mut Outputs) {

@@ -97,6 +97,11 @@ impl Forwards {
         }
     }
 
+    /// Whether chunks are on their way to a spool that works.
+    pub(crate) fn is_spooling(&self) -> bool {
+        self.has_unwritten() && self.spooling.failure.is_none()
+    }
+
     fn has_unwritten(&self) -> bool {
         self.spooling.spool.is_some()
             && self

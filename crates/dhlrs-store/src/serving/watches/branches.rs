@@ -6,10 +6,15 @@ use std::collections::VecDeque;
 
 use dhlrs_trigger::Inside;
 
+use crate::durable::watches::PackedBranches;
 use crate::serving::replaced::Replaced;
 
 #[derive(Debug, Default)]
 pub(crate) struct Branches {
+    /// The revisions from a checkpoint, the oldest first. They precede those in `kept`.
+    packed: VecDeque<PackedBranches>,
+    /// The size of `packed` in bytes.
+    packed_bytes: u64,
     /// Sorted by revision, the oldest first.
     kept: VecDeque<Kept>,
     /// The sum of [`Kept::pages_bytes`].
@@ -28,6 +33,25 @@ struct Kept {
 }
 
 impl Branches {
+    pub(crate) fn restore(packed: Vec<PackedBranches>) -> Self {
+        Self {
+            packed_bytes: packed.iter().map(|own| own.bytes.len() as u64).sum(),
+            packed: packed.into(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn packed(&self) -> impl Iterator<Item = &PackedBranches> {
+        self.packed.iter()
+    }
+
+    /// Returns the revisions after the [`packed`](Self::packed) ones.
+    pub(crate) fn unpacked(&self) -> impl Iterator<Item = (u64, Inside)> {
+        self.kept
+            .iter()
+            .filter_map(|kept| Some((kept.revision, self.of(kept.revision)?.into_owned())))
+    }
+
     /// Keeps the trees that are needed to send a revision to a watch later. Drops the oldest trees until the memory
     /// that they pin is within `bytes_max`.
     ///
@@ -67,17 +91,20 @@ impl Branches {
 
     /// Drops the revisions before `revision`, which are no longer in the replay window.
     pub(crate) fn forget_before(&mut self, revision: u64) {
-        while self
-            .kept
-            .front()
-            .is_some_and(|kept| kept.revision < revision)
-        {
+        while self.first_revision().is_some_and(|first| first < revision) {
             self.forget_first();
         }
     }
 
+    fn first_revision(&self) -> Option<u64> {
+        let packed = self.packed.front().map(|packed| packed.revision);
+        packed.or(self.kept.front().map(|kept| kept.revision))
+    }
+
     fn forget_first(&mut self) {
-        if let Some(first) = self.kept.pop_front() {
+        if let Some(first) = self.packed.pop_front() {
+            self.packed_bytes -= first.bytes.len() as u64;
+        } else if let Some(first) = self.kept.pop_front() {
             self.pages_bytes -= first.pages_bytes;
         }
     }
@@ -85,6 +112,12 @@ impl Branches {
     /// Returns the changes inside of branches in a revision. `None`: the revision changed no branch, or its trees were
     /// dropped.
     pub(crate) fn of(&self, revision: u64) -> Option<Cow<'_, Inside>> {
+        if let Ok(at) = self
+            .packed
+            .binary_search_by_key(&revision, |packed| packed.revision)
+        {
+            return Inside::unpack(&self.packed.get(at)?.bytes).map(Cow::Owned);
+        }
         let found = self
             .kept
             .binary_search_by_key(&revision, |kept| kept.revision);
@@ -103,9 +136,10 @@ impl Branches {
     /// every revision.
     pub(crate) fn pinned_bytes(&self, replaced: &Replaced) -> u64 {
         let (Some(first), Some(last)) = (self.kept.front(), self.kept.back()) else {
-            return 0;
+            return self.packed_bytes;
         };
-        self.pages_bytes
+        self.packed_bytes
+            + self.pages_bytes
             + replaced.pages_bytes_since(&last.replaced_before)
             + replaced.content_bytes_since(&first.replaced_before)
     }
