@@ -192,6 +192,29 @@ impl<'a> Path<'a> {
         self.form != Form::Steps
     }
 
+    /// Returns the path with each step `LABEL~ID` as the ordinary label `LABEL\~ID`, which names the same bag node. `None`: the
+    /// path has a query, or another step that is not a label.
+    #[doc(hidden)]
+    pub fn to_labels(&self) -> Option<Path<'static>> {
+        if self.query().is_some() {
+            return None;
+        }
+        if self.labels_only() {
+            return Some(self.clone().into_owned());
+        }
+        let mut path = Path::ROOT;
+        for step in self.steps() {
+            match step {
+                Step::Label(label) => path.push(&label).ok()?,
+                Step::Displaced { label, hex } => {
+                    path.push(&alloc::format!("{label}~{hex}")).ok()?
+                }
+                _ => return None,
+            }
+        }
+        Some(path)
+    }
+
     /// Whether a caller has spelled the path as text; see [`Dotted`](crate::Dotted).
     #[doc(hidden)]
     pub fn is_dotted(&self) -> bool {

@@ -150,6 +150,8 @@ pub enum IntentErrorKind {
     Stale,
     /// The bag node has a merge policy, so it does not accept adds.
     Policy,
+    /// The edit removes a record, and the table of removed records with open conflicts is full.
+    ConflictsFull,
 }
 
 /// An intent was refused.
@@ -169,6 +171,7 @@ enum Refusal {
     Resolver(Path<'static>),
     Stale(Path<'static>),
     Policy(Path<'static>, PolicyError),
+    ConflictsFull(Path<'static>),
 }
 
 impl IntentError {
@@ -220,6 +223,12 @@ impl IntentError {
         }
     }
 
+    pub(crate) const fn conflicts_full(at: Path<'static>) -> Self {
+        Self {
+            refusal: Refusal::ConflictsFull(at),
+        }
+    }
+
     pub(crate) const fn policy(at: Path<'static>, source: PolicyError) -> Self {
         Self {
             refusal: Refusal::Policy(at, source),
@@ -238,6 +247,7 @@ impl IntentError {
             Refusal::Reserved(..) => IntentErrorKind::Reserved,
             Refusal::Resolver(_) => IntentErrorKind::Resolver,
             Refusal::Stale(_) => IntentErrorKind::Stale,
+            Refusal::ConflictsFull(_) => IntentErrorKind::ConflictsFull,
             Refusal::Policy(_, source) => match source.kind() {
                 PolicyErrorKind::TooManyShares => IntentErrorKind::TooLarge,
                 _ => IntentErrorKind::Policy,
@@ -290,6 +300,11 @@ impl fmt::Display for IntentError {
                 )
             }
             Refusal::Stale(at) => write!(f, "the tree is out of date at {at}"),
+            Refusal::ConflictsFull(at) => write!(
+                f,
+                "cannot remove the record {at}: the table of removed records with open conflicts is full; restore or \
+                 dismiss them, and the next compaction frees their space"
+            ),
             Refusal::Policy(at, source) => write!(f, "{at}: {source}"),
         }
     }

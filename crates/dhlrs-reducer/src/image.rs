@@ -267,8 +267,9 @@ fn world_parts<'a>(
     let root = root.map(|root| Part::Node(Box::new(root.without_inside())));
     let children = tree.image_children(world.feeds.keys().copied().collect());
 
-    let moves = tree.moves.entries.iter().zip(0..);
-    let moves = moves.map(|(entry, at)| Part::Move(entry.clone(), at < tree.moves.applied));
+    let moves = tree.moves.entries.values();
+    let moves =
+        moves.map(|entry| Part::Move(entry.clone(), !tree.moves.pending.contains(&entry.rank)));
     let removes = tree.removes.iter();
     let removes = removes.map(|(dot, remove)| Part::Remove(*dot, remove.clone()));
     std::iter::once(Part::World(world.greatest))
@@ -416,13 +417,7 @@ impl ReducerReader {
                 .tree
                 .load_child(child, &self.feeds)
                 .ok_or(UNEXPECTED)?,
-            Part::Move(entry, is_applied) => {
-                let moves = &mut world?.tree.moves;
-                if is_applied {
-                    moves.applied = moves.entries.len() + 1;
-                }
-                moves.entries.push(entry);
-            }
+            Part::Move(entry, is_applied) => world?.tree.moves.insert(entry, is_applied),
             Part::Remove(dot, remove) => {
                 world?.tree.removes.insert(dot, remove);
             }

@@ -70,6 +70,8 @@ pub use records::overruled::RemovedRecord;
 pub use reducer::Reducer;
 pub use test_replica::TestReplica;
 pub use tree::state_hash::StateHash;
+#[doc(hidden)]
+pub use view::conflict_index::ConflictIndex;
 pub use view::conflicts::{ConflictKind, NodeConflict};
 #[doc(hidden)]
 pub use view::displaced_labels::looks_displaced;

@@ -18,6 +18,7 @@ use crate::log::tail::{Branch, Hand, Tail};
 use crate::tree::pages::IS_EAGER;
 use crate::tree::state_hash::{StateHash, Sum};
 use crate::tree::world::World;
+use crate::view::conflict_index::ConflictIndex;
 use crate::view::merged_values::MergedValues;
 use crate::view::previous_head::{Before, Reset};
 use crate::view::{NodeView, Told, ViewChanges};
@@ -79,6 +80,7 @@ pub struct Reducer {
     pub(crate) views: OnceLock<IdMap<Arc<NodeView>>>,
     pub(crate) merged: MergedValues,
     pub(crate) sum: Sum,
+    pub(crate) conflicts: ConflictIndex,
 }
 
 impl Reducer {
@@ -136,6 +138,7 @@ impl Reducer {
             views: OnceLock::new(),
             merged: MergedValues::default(),
             sum: Sum::default(),
+            conflicts: ConflictIndex::default(),
         }
     }
 
@@ -446,6 +449,9 @@ impl Reducer {
             // already have seen such a node, so treat its content as changed too.
             written.extend_from_slice(&head.tree.changed);
         }
+        let known = head.tree.nodes.len();
+        self.conflicts
+            .outdate(head.tree.changed.iter().copied(), known);
         let mut causes =
             (self.merged).concerned(&head.tree, head.tree.changed.iter().chain(&written));
         let mut nodes = head.tree.look(&head.causality);
@@ -463,6 +469,7 @@ impl Reducer {
             // A call of `node` between `take_back` and `reduce` may have cached views of a partly rebuilt tree.
             self.views.take();
             self.sum.outdate_all();
+            self.conflicts = ConflictIndex::default();
             nodes = head.tree.differences(&before.tree);
             // An event that is now invalid may have been valid before the rebuild. In that case, any bag node may have
             // changed.
@@ -481,6 +488,9 @@ impl Reducer {
         }
         written.sort_unstable();
         written.dedup();
+        let viewed = nodes.iter().map(|(id, _)| id);
+        self.conflicts
+            .outdate(viewed.chain(&written).copied(), known);
         let mut changes = ViewChanges {
             nodes,
             written: SmallVec::new(),

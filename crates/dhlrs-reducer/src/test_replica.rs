@@ -227,9 +227,11 @@ impl TestReplica {
                     .store_attempt(&self.bag, self.shares, writes_differences);
             edits(&mut attempt)?;
             let shares = attempt.share_writer();
+            let later = attempt.take_later_removes();
             let ops = attempt.into_transaction()?;
             self.shares = shares;
-            self.write(ops)
+            self.write(ops)?;
+            later.into_iter().try_for_each(|ops| self.write(ops))
         };
         write(true).or_else(|error| match error.downcast_ref().map(IntentError::kind) {
             Some(IntentErrorKind::TooLarge) => write(false),

@@ -24,6 +24,7 @@ impl Settlement {
     /// Writes back the record at `path`, and closes its conflict. `conflicts` are those at and below the path.
     #[must_use]
     pub fn restore(path: &Path<'static>, conflicts: &[FoundConflict]) -> Self {
+        let path = &path.to_labels().unwrap_or_else(|| path.clone());
         let removed = Vec::from_iter(removed_records(path, conflicts));
         let newest = removed.iter().rfind(|conflict| conflict.path == *path);
         let Some(record) = newest.and_then(|conflict| conflict.record.as_ref()) else {
@@ -60,6 +61,7 @@ impl Settlement {
     /// Closes the conflicts of the removed records at and below `path`.
     #[must_use]
     pub fn dismiss(path: &Path<'static>, conflicts: &[FoundConflict]) -> Self {
+        let path = &path.to_labels().unwrap_or_else(|| path.clone());
         match removed_records(path, conflicts).next() {
             Some(_) => Self::closing(path, true),
             None => Self::impossible(path, None),

@@ -96,6 +96,26 @@ fn a_move_beside_a_removal_keeps_an_item_whole_only_in_another_list() {
 }
 
 #[test]
+fn a_restore_takes_a_displaced_label_with_or_without_its_escape() {
+    for tilde in ["~", "\\~"] {
+        let mut one = TestReplica::new(1);
+        one.set_from("a", &json!({"n": 0, "p": {"x": 1}})).unwrap();
+        one.set("b.n", 0).unwrap();
+        let mut two = one.fork(2);
+        one.move_to("a", "c").unwrap();
+        one.remove("c.p").unwrap();
+        two.set("a.p.x", 2).unwrap();
+        two.move_to("b", "c").unwrap();
+        one.merge(&two);
+        let removed = one.conflicts().pop().unwrap().path.to_string();
+        assert!(removed.starts_with("c\\~"), "{removed}");
+        one.restore_record(&removed.replace("\\~", tilde)).unwrap();
+        assert_eq!(one.get_into(&format!("{removed}.x")).unwrap(), Some(2));
+        assert!(one.conflicts().iter().all(|left| left.record.is_none()));
+    }
+}
+
+#[test]
 fn a_removed_record_is_listed_with_the_records_that_were_added_to_it() {
     let [mut one, mut two] = replicas(&json!({"name": "dam", "checks": [{"n": 1}]}));
     one.remove("doc").unwrap();

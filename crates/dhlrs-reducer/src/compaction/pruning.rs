@@ -1,6 +1,6 @@
 //! Pruning: at a compaction point, all replicas identically drop the history that can no longer affect the tree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Stamp, VersionVector};
@@ -8,6 +8,7 @@ use dhlrs_feed::{EventDot, FeedId};
 
 use crate::fault::Fault;
 use crate::log::causality::Causality;
+use crate::log::rank::Rank;
 use crate::tree::node::Node;
 use crate::tree::{Covering, Tree};
 
@@ -21,18 +22,16 @@ impl Tree {
         quiet_below: Stamp,
     ) {
         self.settle(causality);
-        let settled = (self.moves.entries).partition_point(|entry| {
-            entry.rank.stamp < quiet_below || self.planted.has(Fault::LogCutEarly)
-        });
-        let left = self.moves.entries.get(settled..).unwrap_or_default();
+        let is_settled =
+            |rank: &Rank| rank.stamp < quiet_below || self.planted.has(Fault::LogCutEarly);
+        let left = Vec::from_iter(self.moves.entries.keys().copied().skip_while(is_settled));
         let dropped: BTreeSet<EventDot> = self
             .removes
             .keys()
             .filter(|remove| last.contains(remove))
             .filter(|remove| {
                 self.planted.has(Fault::RemoveDroppedEarly)
-                    || !(left.iter())
-                        .any(|entry| causality.are_concurrent(remove, &entry.rank.dot()))
+                    || !(left.iter()).any(|rank| causality.are_concurrent(remove, &rank.dot()))
             })
             .copied()
             .collect();
@@ -43,7 +42,7 @@ impl Tree {
             }
             false => self.purge_killed(causality, &dropped),
         }
-        self.settle_moves(settled, |remove| dropped.contains(remove));
+        self.settle_moves(&left, |remove| dropped.contains(remove));
         for dot in &dropped {
             if let Some(remove) = self.removes.remove(dot)
                 && let Some(node) = self.nodes.get_mut(&remove.node)
@@ -144,6 +143,7 @@ impl Tree {
     }
 
     fn purge_blank_nodes(&mut self) {
+        let targets = self.targets_of_moves();
         let mut open = self.nodes.unusual_ids(Node::is_blank);
         while let Some(id) = open.pop() {
             let Some(node) = self.nodes.get(&id) else {
@@ -152,7 +152,8 @@ impl Tree {
             let Some(parent) = node.parent() else {
                 continue;
             };
-            let is_needed = self.is_target_of_move(id);
+            let mut needers = targets.get(&id).into_iter().flatten();
+            let is_needed = needers.any(|needer| self.nodes.contains_key(needer));
             if node.is_blank() && self.nodes.children(node).next().is_none() && !is_needed {
                 let holder = self.list_share(id, None);
                 self.changed.extend(holder);
@@ -162,14 +163,19 @@ impl Tree {
         }
     }
 
-    // Whether undoing or redoing a logged Move could give this bag node a child. This applies to a moved node's old
-    // parent, new parent and original parent.
-    fn is_target_of_move(&self, id: NodeId) -> bool {
-        self.moves.entries.iter().any(|entry| {
-            let replaced = entry.replaced.as_ref().and_then(Option::as_ref);
-            entry.parent == id || replaced.is_some_and(|edge| edge.parent == id)
-        }) || self.moves.entries.iter().any(|entry| {
-            (self.nodes.get(&entry.node)).is_some_and(|node| node.home_parent() == Some(id))
-        })
+    /// Returns the bags to which undoing or redoing a logged Move could give a child, each with the bag nodes that need it.
+    /// The root needs the old and the new parent. A moved bag node needs its original parent.
+    fn targets_of_moves(&self) -> BTreeMap<NodeId, Vec<NodeId>> {
+        let mut targets: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
+        for entry in self.moves.entries.values() {
+            let replaced = entry.replaced.iter().flatten().map(|edge| edge.parent);
+            for bag in replaced.chain([entry.parent]) {
+                targets.entry(bag).or_default().push(NodeId::ROOT);
+            }
+            if let Some(home) = self.nodes.get(&entry.node).and_then(Node::home_parent) {
+                targets.entry(home).or_default().push(entry.node);
+            }
+        }
+        targets
     }
 }

@@ -87,6 +87,8 @@ pub(crate) struct Notes {
     pub(crate) asserted: BTreeSet<NodeId>,
     /// The records that this attempt has removed whole.
     pub(crate) retired: BTreeSet<NodeId>,
+    /// The Removes of records that did not fit into the transaction of their edit.
+    pub(crate) later_removes: Vec<TreeOp>,
     /// The bag nodes that gained children in this attempt, hiding a Null value. The ids are those of the working copy.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
@@ -121,6 +123,7 @@ impl Notes {
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
         self.retired.extend(fresh.retired);
+        self.later_removes.extend(fresh.later_removes);
         self.hidden_nulls.extend(fresh.hidden_nulls);
         self.shares.extend(fresh.shares);
         (self.replacements.by_difference).extend(fresh.replacements.by_difference);

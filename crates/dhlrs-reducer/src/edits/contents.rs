@@ -100,9 +100,8 @@ impl Attempt<'_> {
                 }
             }
             Content::Branch(branch) => {
-                if branch.is_empty() {
-                    self.remove_records_in(id)?;
-                } else {
+                self.remove_dropped_records(id, branch)?;
+                if !branch.is_empty() {
                     self.note_cleared_for_branch(id);
                 }
                 self.clear(id)?;

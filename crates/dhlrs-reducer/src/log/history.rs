@@ -107,9 +107,7 @@ impl Reducer {
     /// Costs O(log Moves). Always `true` for events that a compaction point has settled.
     #[must_use]
     pub fn has_effect(&self, event: &Event) -> bool {
-        let entries = &self.head.tree.moves.entries;
-        let at = entries.binary_search_by_key(&Rank::of(event), |entry| entry.rank);
-        let entry = at.ok().and_then(|at| entries.get(at));
+        let entry = self.head.tree.moves.entries.get(&Rank::of(event));
         entry.is_none_or(|entry| entry.replaced.is_some())
     }
 

@@ -25,6 +25,8 @@ impl Reducer {
     /// around the path, only the files below the path are returned, because the reader may have no right to the rest.
     #[must_use]
     pub fn overruled_near(&self, top: &Path<'_>) -> Vec<(Path<'static>, NodeConflict)> {
+        let labels = top.to_labels();
+        let top = labels.as_ref().unwrap_or(top);
         let mut conflicts = Vec::new();
         for (path, open) in self.open_at(|path| path.starts_with(top) || top.starts_with(path)) {
             let Some(entry) = open.entry(&self.head, self.policies()) else {
@@ -72,6 +74,8 @@ impl Reducer {
     /// Returns the ops that close the newest conflict at a path, or with `is_all` those at and below the path.
     #[must_use]
     pub fn settling_ops(&self, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
+        let labels = top.to_labels();
+        let top = labels.as_ref().unwrap_or(top);
         let mut chosen = self.open_at(|path| path.starts_with(top));
         if !is_all {
             chosen = Vec::from_iter(chosen.into_iter().rfind(|(path, _)| path == top));
@@ -90,7 +94,7 @@ impl Reducer {
             .collect()
     }
 
-    /// Whether so many overruled edits are open that this replica no longer removes records whole.
+    /// Whether so many overruled edits are open that this replica refuses to remove records.
     #[must_use]
     pub fn has_too_many_overruled(&self) -> bool {
         self.head.kept.records.is_full()

@@ -1,7 +1,9 @@
 //! Recognises records, and writes the ops that remove or confirm them whole.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{BagNode, NodeId};
+use dhlrs_bag::{BagNode, Branch, NodeId};
 use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::DEPTH_MAX;
 
@@ -10,53 +12,101 @@ use crate::log::rank::Rank;
 use crate::tree::Tree;
 use crate::tree::node::Node;
 use crate::tree::shares::possible_holder;
-use crate::{Attempt, IntentError, TRANSACTION_BYTES_MAX};
+use crate::{Attempt, IntentError, PART_EVENTS_MAX, TRANSACTION_BYTES_MAX};
 
-/// The maximum number of bag nodes in a record. A larger bag is a collection, which one edit should not put into a conflict whole.
+/// The maximum number of bag nodes in a record, besides the values that are its own fields. A larger bag is a collection,
+/// which one edit should not put into a conflict whole.
 const RECORD_NODES_MAX: usize = 1_024;
+/// The maximum number of fields of a record. No write can create a wider one.
+const RECORD_FIELDS_MAX: usize = 20_480;
 
 impl Attempt<'_> {
     /// Sets whether the removal of a record deletes concurrent writes to it too.
     #[doc(hidden)]
     #[must_use]
-    pub fn removing_whole(mut self, removes_whole: bool) -> Self {
-        self.removes_whole = removes_whole && !self.reducer.has_too_many_overruled();
+    pub const fn removing_whole(mut self, removes_whole: bool) -> Self {
+        self.removes_whole = removes_whole;
         self
     }
 
+    /// Takes the transactions that must follow those of the edits. They hold the Removes of records that did not fit beside
+    /// the removal of their bag. They change nothing on this replica, and delete only concurrent edits on others.
+    #[doc(hidden)]
+    pub fn take_later_removes(&mut self) -> Vec<Vec<TreeOp>> {
+        let mut transactions: Vec<Vec<TreeOp>> = Vec::new();
+        let mut bytes = 0;
+        for op in std::mem::take(&mut self.noted.later_removes) {
+            let own = op_bytes(&op, TRANSACTION_BYTES_MAX).unwrap_or(TRANSACTION_BYTES_MAX);
+            bytes += own;
+            match transactions.last_mut() {
+                Some(last) if last.len() < PART_EVENTS_MAX && bytes <= TRANSACTION_BYTES_MAX => {
+                    last.push(op);
+                }
+                _ => {
+                    transactions.push(vec![op]);
+                    bytes = own;
+                }
+            }
+        }
+        transactions
+    }
+
     pub(crate) fn remove(&mut self, id: NodeId) -> Result<(), IntentError> {
-        let node = self.home(id)?;
-        let mut unseen = self.unseen;
-        if self.removes_whole
-            && self
-                .bag
-                .node_by_id(id)
-                .is_some_and(|node| self.is_record(node))
-        {
-            unseen = OnConcurrentWrite::Remove;
-            self.fresh.retired.insert(node.id());
+        let node = self.bag.node_by_id(id).filter(|_| self.removes_whole);
+        let op = if node.is_some_and(|node| self.is_record(node)) {
+            self.retire(id)?
         } else {
             self.remove_records_in(id)?;
-        }
-        self.push(TreeOp::Remove { node, unseen })
+            TreeOp::Remove {
+                node: self.home(id)?,
+                unseen: self.unseen,
+            }
+        };
+        self.push(op)
     }
 
     /// Removes the outermost records in a bag that is about to be removed or emptied.
     pub(crate) fn remove_records_in(&mut self, id: NodeId) -> Result<(), IntentError> {
-        let Some(bag) = self.bag.node_by_id(id).filter(|_| self.removes_whole) else {
+        self.remove_dropped_records(id, &Branch::new())
+    }
+
+    /// Removes the outermost records in a bag whose paths are missing from the branch that is about to replace its content.
+    pub(crate) fn remove_dropped_records(
+        &mut self,
+        id: NodeId,
+        branch: &Branch,
+    ) -> Result<(), IntentError> {
+        let bag = self.bag.node_by_id(id);
+        let Some(bag) = bag.filter(|bag| self.removes_whole && bag.stored_len() > 0) else {
             return Ok(());
         };
-        let removes = self.records_in(bag).filter_map(|record| {
-            Some(TreeOp::Remove {
-                node: self.home(record.id()).ok()?,
-                unseen: OnConcurrentWrite::Remove,
-            })
-        });
-        for op in self.if_affordable(removes) {
-            self.fresh.retired.insert(op.node().id());
-            self.push(op)?;
+        let mut kept = BTreeSet::new();
+        let mut way = vec![Some(bag)];
+        for row in branch.rows() {
+            way.truncate(usize::from(row.depth) + 1);
+            let old = way.last().and_then(|bag| bag.as_ref()?.child(&row.label));
+            kept.extend(old.map(|old| old.id()));
+            way.push(old);
         }
+        let records = Vec::from_iter(self.records_in(bag, kept).map(|record| record.id()));
+        let ops = records.into_iter().map(|record| self.retire(record));
+        let ops = ops.collect::<Result<Vec<_>, _>>()?;
+        if self.can_afford(&ops) {
+            return ops.into_iter().try_for_each(|op| self.push(op));
+        }
+        self.fresh.later_removes.extend(ops);
         Ok(())
+    }
+
+    /// Returns the op that removes a record whole.
+    fn retire(&mut self, record: NodeId) -> Result<TreeOp, IntentError> {
+        if self.reducer.has_too_many_overruled() {
+            return Err(IntentError::conflicts_full(self.path(record)));
+        }
+        let node = self.home(record)?;
+        self.fresh.retired.insert(node.id());
+        let unseen = OnConcurrentWrite::Remove;
+        Ok(TreeOp::Remove { node, unseen })
     }
 
     /// Returns a Move in place for each record that a confirmed save must keep. No Remove applies across a Move that it
@@ -65,38 +115,44 @@ impl Attempt<'_> {
         let around = std::iter::successors(Some(saved), BagNode::parent)
             .filter(|node| self.is_record(*node));
         let is_record = self.is_record(saved);
-        let inside = self.records_in(saved).take_while(|_| !is_record);
-        self.if_affordable(around.chain(inside).filter_map(|record| {
+        let inside = self.records_in(saved, BTreeSet::new());
+        let records = around.chain(inside.take_while(|_| !is_record));
+        let moves = records.filter_map(|record| {
             Some(TreeOp::Move {
                 node: self.home(record.id()).ok()?,
                 parent: self.home(record.parent()?.id()).ok()?,
                 order: self.key(record.id()),
             })
-        }))
-    }
-
-    /// Returns the granted ones of these optional ops, or none if they would fill over half of a transaction. An attempt
-    /// without differences is the retry of one that was too large.
-    fn if_affordable(&self, ops: impl Iterator<Item = TreeOp>) -> Vec<TreeOp> {
-        let count = (TRANSACTION_EVENTS_MAX / 2).saturating_sub(self.ops.len());
-        let mut ops = Vec::from_iter(ops.filter(|op| self.is_granted(op)).take(count + 1));
-        let bytes: usize = ops
-            .iter()
-            .filter_map(|op| op_bytes(op, TRANSACTION_BYTES_MAX))
-            .sum();
-        if !self.writes_differences
-            || ops.len() > count
-            || self.bytes_of(0, self.ops.len()) + bytes > TRANSACTION_BYTES_MAX / 2
-        {
+        });
+        let granted = moves.filter(|op| self.is_granted(op));
+        let mut ops = Vec::from_iter(granted.take(TRANSACTION_EVENTS_MAX));
+        if !self.can_afford(&ops) {
             ops.clear();
         }
         ops
     }
 
-    fn records_in<'b>(&self, bag: BagNode<'b>) -> impl Iterator<Item = BagNode<'b>> {
+    /// Whether these ops leave half of the transaction free. An attempt without differences is the retry of one that was too
+    /// large, so it can afford none.
+    fn can_afford(&self, ops: &[TreeOp]) -> bool {
+        let bytes = ops
+            .iter()
+            .filter_map(|op| op_bytes(op, TRANSACTION_BYTES_MAX));
+        self.writes_differences
+            && self.ops.len() + ops.len() <= TRANSACTION_EVENTS_MAX / 2
+            && self.bytes_of(0, self.ops.len()) + bytes.sum::<usize>() <= TRANSACTION_BYTES_MAX / 2
+    }
+
+    /// Returns the outermost records in a bag that are not `kept`.
+    fn records_in<'b>(
+        &self,
+        bag: BagNode<'b>,
+        kept: BTreeSet<NodeId>,
+    ) -> impl Iterator<Item = BagNode<'b>> {
         let mut walk = bag.stored_walk();
         std::iter::from_fn(move || {
-            let record = walk.find(|visited| self.is_record(visited.node))?.node;
+            let is_wanted = |node: BagNode<'_>| !kept.contains(&node.id()) && self.is_record(node);
+            let record = walk.find(|visited| is_wanted(visited.node))?.node;
             walk.skip_inside();
             Some(record)
         })
@@ -116,14 +172,31 @@ impl Attempt<'_> {
             return true;
         }
         let tree = &self.reducer.head.tree;
-        let is_item = node.parent().is_some_and(marks::is_marked_list);
-        (is_item || node.is_bag())
+        let is_unit = node.parent().is_some_and(marks::is_marked_list) || self.is_counter(node);
+        (is_unit || node.is_bag())
             && !self.is_made(node.id())
             && tree.nodes.get(&node.id()).is_some_and(|known| {
-                known.home.depth() < DEPTH_MAX && (is_item || tree.is_record(known))
+                known.home.depth() < DEPTH_MAX && (is_unit || tree.is_record(known))
             })
-            && node.stored_walk().nth(RECORD_NODES_MAX).is_none()
+            && !is_collection(node)
     }
+
+    /// A process writes the total of its adds. So if a removal spared a concurrent add, the earlier adds would return too.
+    fn is_counter(&self, node: BagNode<'_>) -> bool {
+        let id = node.id();
+        let holder = (self.reducer.merged.get(id)).filter(|merged| !merged.is_hidden);
+        let shares = holder.and_then(|_| self.reducer.head.tree.nodes.get(&id)?.shares());
+        shares.is_some_and(|shares| shares.values().any(|share| share.policy().is_none()))
+    }
+}
+
+fn is_collection(bag: BagNode<'_>) -> bool {
+    let has_fields = !marks::is_marked_list(bag);
+    let is_own_value = |node: BagNode<'_>| {
+        has_fields && !node.is_bag() && node.parent().is_some_and(|own| own.id() == bag.id())
+    };
+    let mut others = bag.stored_walk().filter(|at| !is_own_value(at.node));
+    others.nth(RECORD_NODES_MAX).is_some()
 }
 
 impl Tree {
@@ -133,15 +206,19 @@ impl Tree {
         if bag.home.is_root() || is_list(bag) {
             return !bag.home.is_root();
         }
-        if self.nodes.children(bag).nth(RECORD_NODES_MAX).is_some() {
-            return false;
+        // A field that is often removed leaves many dead children.
+        let shown = self.children(bag.home.id());
+        let shown = shown.filter_map(|id| self.nodes.get(&id));
+        let dead = self.nodes.children(bag).take_while(|_| !bag.is_alive());
+        let mut fields = Vec::new();
+        let mut bags = 0;
+        for child in shown.chain(dead) {
+            fields.extend(created(child).map(|rank| (rank, child)));
+            bags += usize::from(child.cells.get(&Cell::Scalar).is_empty());
+            if bags > RECORD_NODES_MAX || fields.len() > RECORD_FIELDS_MAX {
+                return false;
+            }
         }
-        let children = self
-            .nodes
-            .children(bag)
-            .filter(|child| child.is_alive() || !bag.is_alive());
-        let mut fields =
-            Vec::from_iter(children.filter_map(|child| Some((created(child)?, child))));
         fields.sort_unstable_by_key(|(rank, _)| *rank);
         let is_value = |field: &Node| {
             !field.cells.get(&Cell::Scalar).is_empty()

@@ -9,7 +9,7 @@ use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::records::markers::{Editors, Marker};
 use crate::tree::cells::is_original;
-use crate::tree::node::Node;
+use crate::tree::node::{Node, Placed};
 use crate::tree::{Covering, Tree, last_stamp};
 
 /// The Removes of one record that delete concurrent writes too.
@@ -116,7 +116,19 @@ impl<'a> Removal<'a> {
         let around = Covering::whole(self.tree, self.causality, self.record.home.id());
         let mut ignored = BTreeSet::from_iter(self.removes.iter().copied());
         if let Some(created) = self.record.origin.assertions().iter().max() {
-            ignored.extend(around.killers(None, &created.dot()));
+            let create = created.dot();
+            ignored.extend(around.killers(None, &create));
+            // The author of a Remove names only the feeds of live events, so it need not have seen the dead record's Create.
+            let id = self.record.home.id();
+            for dot in self.tree.reaching(self.causality, id, Placed::All) {
+                let remove = self.tree.removes.get(&dot);
+                if !ignored.contains(&dot)
+                    && remove.is_some_and(|remove| remove.stamp > created.stamp)
+                    && self.causality.follows(&dot, &create)
+                {
+                    ignored.insert(dot);
+                }
+            }
         }
         let mut covering = Covering::whole(self.tree, self.causality, node.home.id());
         covering.restrict(|remove| !ignored.contains(remove));

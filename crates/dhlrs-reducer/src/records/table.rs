@@ -13,7 +13,7 @@ use crate::records::reconstruction::Rebuilder;
 use crate::records::removal::Removal;
 use crate::tree::world::World;
 
-/// The size of the table in bytes from which a replica no longer removes records whole. No entry is ever dropped.
+/// The size of the table in bytes from which a replica refuses to remove records. No entry is ever dropped.
 const TABLE_BYTES_MAX: usize = 32 << 20;
 
 /// Local to one replica, as the other kept conflicts are.

@@ -1,6 +1,7 @@
 //! The move log: Moves in their total order, undone and redone so that all replicas replay them alike.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::EventDot;
@@ -12,16 +13,33 @@ use crate::log::rank::Rank;
 use crate::tree::Tree;
 use crate::tree::node::{Edge, Node, Placed};
 
-/// The Moves, sorted by rank. The first `applied` Moves are in effect.
+/// The Moves, by rank. The tree is the result of applying all Moves but the pending ones in that order.
 ///
-/// After Kleppmann et al., "A highly-available move operation for replicated trees" (2021).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// After Kleppmann et al., "A highly-available move operation for replicated trees" (2021). That algorithm undoes all Moves
+/// after a late one. This log undoes only those that depend on the late Move, or on which it depends. A Move *reads* its
+/// bag node, its new parent and their ancestors, and changes only its bag node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "StoredMoves", into = "StoredMoves")]
 pub(crate) struct MoveLog {
-    pub(crate) entries: Vec<LoggedMove>,
-    pub(crate) applied: usize,
+    pub(crate) entries: BTreeMap<Rank, LoggedMove>,
+    /// The Moves that are new or undone.
+    pub(crate) pending: BTreeSet<Rank>,
+    /// No applied Move has a greater rank. `None`: no Move is applied.
+    latest: Option<Rank>,
+    /// Each bag node with the applied Moves that have read it. It may also have pairs that an undone Move has left.
+    readers: BTreeSet<(NodeId, Rank)>,
+    /// The rank from which `readers` is complete. `None`: no Move has arrived late, so `readers` is not kept.
+    readers_from: Option<Rank>,
     /// For each bag node moved since Moves were last replayed, the node's parent link at that replay.
-    #[serde(skip)]
     before: BTreeMap<NodeId, Option<Box<Edge>>>,
+}
+
+/// This encoding is part of checkpoints.
+#[derive(Serialize, Deserialize)]
+struct StoredMoves {
+    entries: Vec<LoggedMove>,
+    /// The number of leading entries that are applied.
+    applied: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,56 +52,81 @@ pub(crate) struct LoggedMove {
     pub(crate) replaced: Option<Option<Box<Edge>>>,
 }
 
+impl From<StoredMoves> for MoveLog {
+    fn from(stored: StoredMoves) -> Self {
+        let mut log = Self::default();
+        for (at, entry) in stored.entries.into_iter().enumerate() {
+            log.insert(entry, at < stored.applied);
+        }
+        log
+    }
+}
+
+impl From<MoveLog> for StoredMoves {
+    fn from(log: MoveLog) -> Self {
+        debug_assert!(log.pending.is_empty());
+        Self {
+            applied: log.entries.len(),
+            entries: log.entries.into_values().collect(),
+        }
+    }
+}
+
 impl MoveLog {
     /// Whether all Moves are in effect, and `redo_moves` has reported all changed edges.
     pub(crate) fn are_settled(&self) -> bool {
-        self.applied == self.entries.len() && self.before.is_empty()
+        self.pending.is_empty() && self.before.is_empty()
+    }
+
+    pub(crate) fn insert(&mut self, entry: LoggedMove, is_applied: bool) {
+        if is_applied {
+            self.latest = self.latest.max(Some(entry.rank));
+        } else {
+            self.pending.insert(entry.rank);
+        }
+        self.entries.insert(entry.rank, entry);
+    }
+
+    /// Removes and returns the Moves after `rank` that have read a bag node.
+    fn take_readers(&mut self, node: NodeId, rank: Rank) -> Vec<Rank> {
+        let later = self.readers.range((Excluded((node, rank)), Unbounded));
+        let ranks = Vec::from_iter(later.map_while(|(id, rank)| (*id == node).then_some(*rank)));
+        for rank in &ranks {
+            self.readers.remove(&(node, *rank));
+        }
+        ranks
     }
 }
 
 impl Tree {
     /// Inserts a Move into the log. `redo_moves` applies it.
     pub(crate) fn insert_move(&mut self, rank: Rank, node: NodeId, parent: NodeId) {
-        let at = match self.planted.has(Fault::NoUndo) {
-            true => self.moves.entries.len(),
-            false => self
-                .moves
-                .entries
-                .partition_point(|entry| entry.rank < rank),
+        let entry = LoggedMove {
+            rank,
+            node,
+            parent,
+            replaced: None,
         };
-        self.undo_moves(at);
-        self.moves.entries.insert(
-            at,
-            LoggedMove {
-                rank,
-                node,
-                parent,
-                replaced: None,
-            },
-        );
+        self.moves.insert(entry, false);
     }
 
-    /// Undoes all Moves but the first `keep`.
-    pub(crate) fn undo_moves(&mut self, keep: usize) {
-        while self.moves.applied > keep {
-            self.moves.applied -= 1;
-            let at = self.moves.applied;
-            let Some(entry) = self.moves.entries.get_mut(at) else {
-                return;
-            };
-            let node = entry.node;
-            if let Some(edge) = entry.replaced.take() {
-                self.put_edge(node, edge);
-            }
-        }
-    }
-
-    /// Applies the Moves that are not in effect, in their order.
+    /// Applies the pending Moves, in their order.
     pub(crate) fn redo_moves(&mut self, causality: &Causality) {
         // If no Move changes which Removes apply to its bag node, nothing changes in the moved subtrees.
         let mut keeps_removes = self.moves.before.is_empty() && self.unsettled.is_empty();
-        while let Some(entry) = self.moves.entries.get(self.moves.applied) {
-            let (rank, node, parent) = (entry.rank, entry.node, entry.parent);
+        while let Some(rank) = self.moves.pending.pop_first() {
+            let Some(&LoggedMove { node, parent, .. }) = self.moves.entries.get(&rank) else {
+                continue;
+            };
+            if self.moves.latest > Some(rank) && !self.planted.has(Fault::NoUndo) {
+                let pending = self.moves.pending.len();
+                self.make_way(rank, node, parent);
+                keeps_removes &= self.moves.pending.len() == pending;
+            }
+            if self.moves.readers_from.is_some() {
+                let read = Vec::from_iter(self.read_by_move(node, parent).map(|id| (id, rank)));
+                self.moves.readers.extend(read);
+            }
             let is_cycle = self.stands_within(parent, node);
             let is_effective = !is_cycle || self.planted.has(Fault::NoCycleCheck);
             let replaced = is_effective.then(|| {
@@ -105,10 +148,10 @@ impl Tree {
                     && reached == self.sorted_reaching(causality, node);
                 replaced
             });
-            if let Some(entry) = self.moves.entries.get_mut(self.moves.applied) {
+            if let Some(entry) = self.moves.entries.get_mut(&rank) {
                 entry.replaced = replaced;
             }
-            self.moves.applied += 1;
+            self.moves.latest = self.moves.latest.max(Some(rank));
         }
         for (id, before) in std::mem::take(&mut self.moves.before) {
             let now = self
@@ -120,6 +163,61 @@ impl Tree {
                 true => _ = self.unsettled.insert(id),
                 false => {}
             }
+        }
+    }
+
+    /// Undoes the later Moves that have changed a bag node which this Move reads, or have read its bag node.
+    fn make_way(&mut self, rank: Rank, node: NodeId, parent: NodeId) {
+        if self.moves.readers_from.is_none_or(|from| rank < from) {
+            self.moves.readers_from = Some(rank);
+            return self.undo_after(rank);
+        }
+        loop {
+            let later = self.read_by_move(node, parent).find_map(|id| {
+                let moved = self.nodes.get(&id)?.rare().edge.as_ref()?.rank;
+                (moved > rank && self.moves.entries.get(&moved)?.replaced.is_some())
+                    .then_some(moved)
+            });
+            let Some(later) = later else { break };
+            self.undo_with_dependents(vec![later]);
+        }
+        let readers = self.moves.take_readers(node, rank);
+        self.undo_with_dependents(readers);
+    }
+
+    fn read_by_move(&self, node: NodeId, parent: NodeId) -> impl Iterator<Item = NodeId> {
+        let read = self.way_up(node).chain(self.way_up(parent));
+        read.filter(|id| *id != NodeId::ROOT)
+    }
+
+    fn undo_with_dependents(&mut self, mut open: Vec<Rank>) {
+        let mut ranks = BTreeSet::new();
+        while let Some(rank) = open.pop() {
+            if ranks.insert(rank)
+                && let Some(entry) = self.moves.entries.get(&rank)
+                && entry.replaced.is_some()
+            {
+                open.extend(self.moves.take_readers(entry.node, rank));
+            }
+        }
+        ranks.into_iter().rev().for_each(|rank| self.undo(rank));
+    }
+
+    fn undo_after(&mut self, last: Rank) {
+        self.moves.latest = Some(last);
+        let later = self.moves.entries.range((Excluded(last), Unbounded));
+        for rank in Vec::from_iter(later.rev().map(|(rank, _)| *rank)) {
+            self.undo(rank);
+        }
+    }
+
+    fn undo(&mut self, rank: Rank) {
+        self.moves.pending.insert(rank);
+        if let Some(entry) = self.moves.entries.get_mut(&rank)
+            && let Some(edge) = entry.replaced.take()
+        {
+            let node = entry.node;
+            self.put_edge(node, edge);
         }
     }
 
@@ -163,14 +261,14 @@ impl Tree {
         replaced
     }
 
-    /// Removes the first `settled` Moves from the log; their effect is permanent. Edges no longer carry the Removes for
-    /// which `is_dropped` holds.
-    pub(crate) fn settle_moves(&mut self, settled: usize, is_dropped: impl Fn(&EventDot) -> bool) {
-        self.undo_moves(settled);
-        self.moves
-            .entries
-            .drain(..settled.min(self.moves.entries.len()));
-        self.moves.applied = 0;
+    /// Drops all Moves from the log but the last ones, `kept`, which are undone. The effect of the dropped Moves is permanent.
+    /// Edges no longer carry the Removes for which `is_dropped` holds.
+    pub(crate) fn settle_moves(&mut self, kept: &[Rank], is_dropped: impl Fn(&EventDot) -> bool) {
+        kept.iter().rev().for_each(|rank| self.undo(*rank));
+        let log = &mut self.moves;
+        log.entries.retain(|rank, _| log.pending.contains(rank));
+        log.readers.clear();
+        (log.latest, log.readers_from) = (None, None);
         let carries = |node: &Node| {
             let edge = node.rare().edge.iter();
             edge.flat_map(|edge| &edge.carried).any(&is_dropped)
@@ -186,7 +284,78 @@ impl Tree {
 
 #[cfg(test)]
 mod tests {
+    use dhlrs_process_testkit::{Random, repetitions};
+
     use crate::TestReplica;
+
+    #[test]
+    fn a_late_move_undoes_only_the_moves_of_its_own_card() {
+        let mut early = TestReplica::new(1);
+        for bag in ["todo", "doing", "done"] {
+            (0..50).for_each(|card| early.set(&format!("{bag}.{bag}{card}"), 1).unwrap());
+        }
+        let mut late = early.fork(2);
+        (0..100).for_each(|tick| late.set("clock", tick).unwrap());
+        for card in 0..40 {
+            let (from, to) = (format!("todo.todo{card}"), format!("done.todo{card}"));
+            late.move_to(&from, &to).unwrap();
+        }
+        early.move_to("todo.todo49", "doing.todo49").unwrap();
+        late.merge(&early);
+
+        for (card, undone) in [(48, 0), (7, 1)] {
+            let (from, to) = (format!("todo.todo{card}"), format!("doing.todo{card}"));
+            early.move_to(&from, &to).unwrap();
+            let (_, entry) = early
+                .reducer()
+                .head
+                .tree
+                .moves
+                .entries
+                .last_key_value()
+                .unwrap();
+            let mut tree = late.reducer().head.tree.clone();
+            tree.make_way(entry.rank, entry.node, entry.parent);
+            assert_eq!(tree.moves.pending.len(), undone);
+            late.merge(&early);
+        }
+    }
+
+    #[test]
+    fn moves_that_arrive_late_have_the_effect_of_moves_in_order() {
+        for seed in 0..repetitions(60, 2_000) {
+            let mut random = Random::new(seed);
+            let mut first = TestReplica::new(1);
+            (0..8).for_each(|bag| first.set(&format!("b{bag}.v{bag}"), 1).unwrap());
+            let mut replicas = [first.fork(2), first.fork(3), first];
+            let mut observer = replicas[0].fork(4);
+            for _ in 0..80 {
+                let at = random.below(3);
+                let walk = replicas[at].bag().root().stored_walk();
+                let nodes = Vec::from_iter(walk.map(|visited| visited.node));
+                if nodes.is_empty() {
+                    break;
+                }
+                let [node, bag] = [(); 2].map(|()| nodes[random.below(nodes.len())]);
+                let from = node.path().to_string();
+                let to = bag.path().child(node.label()).unwrap().to_string();
+                // A replica refuses a cycle and a move into a value.
+                match random.below(20) {
+                    0 => _ = replicas[at].remove(&from),
+                    1 => replicas[at].merge(&observer),
+                    2..10 => observer.merge(&replicas[at]),
+                    _ => _ = replicas[at].move_to(&from, &to),
+                }
+            }
+            let in_order = observer.fork(5);
+            let [late, in_order] = [observer, in_order].map(|replica| {
+                let mut reducer = replica.reducer().clone();
+                let log = reducer.head.tree.moves.entries.clone();
+                (replica.to_json(), reducer.state_hash(), log)
+            });
+            assert_eq!(late, in_order, "seed {seed}");
+        }
+    }
 
     #[test]
     fn a_move_examines_nothing_inside_its_branch() {

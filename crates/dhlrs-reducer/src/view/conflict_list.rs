@@ -2,20 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{BagNode, Tree, marks};
+use dhlrs_bag::{BagNode, Tree, Value, marks};
 use dhlrs_feed::Cell;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
 
-use crate::tree::pages::IS_EAGER;
+use crate::log::rank::Rank;
 use crate::tree::shares::sibling;
 use crate::{ConflictKind, NodeConflict, Reducer};
 
-const SHORT_PASS_NODES_MAX: u64 = if IS_EAGER { 1 } else { 16 * 1024 };
-
 impl Reducer {
     /// Returns the conflicts at and below a path of the shown tree in document order, and then its removed records.
-    /// O(bag nodes below the path + removed records with conflicts).
+    /// Examines all bag nodes below the path, unless [`Reducer::index_conflicts`] has run since the last change.
     #[doc(hidden)]
     #[must_use]
     pub fn conflicts_below(
@@ -27,44 +25,50 @@ impl Reducer {
             return self.overruled_near(path);
         };
         let mut conflicts = Vec::new();
-        // A long pass continues on a copy, whose pages it can pack again.
-        let mut copy: Option<Self> = None;
-        for (node, count) in std::iter::once(top)
-            .chain(top.stored_walk().map(|visited| visited.node))
-            .zip(0..)
-        {
-            if count >= SHORT_PASS_NODES_MAX {
-                copy.get_or_insert_with(|| self.snapshot_of_tree())
-                    .head
-                    .tree
-                    .nodes
-                    .pages
-                    .pack_surplus();
-            }
-            let reducer = copy.as_ref().unwrap_or(self);
-            conflicts.extend(
-                reducer
-                    .conflicts_of(node.id())
-                    .into_iter()
-                    .map(|conflict| (node.path(), conflict)),
-            );
-            if marks::is_marked_list(node) {
-                conflicts.extend(reducer.duplicates(node));
-            }
+        for node in self.candidates(tree, top) {
+            let own = self.conflicts_of(node.id()).into_iter();
+            conflicts.extend(own.map(|conflict| (node.path(), conflict)));
+            conflicts.extend(self.duplicates(node));
         }
         conflicts.extend(self.overruled_near(&top.path()));
         conflicts
     }
 
-    /// Returns the items whose `id` another author has given to an earlier item of the list.
-    fn duplicates(&self, list: BagNode<'_>) -> Vec<(Path<'static>, NodeConflict)> {
+    /// Returns the bag nodes of a branch that may have conflicts, in document order.
+    fn candidates<'a>(&self, tree: &'a Tree, top: BagNode<'a>) -> Vec<BagNode<'a>> {
+        let found = self.conflicts.found();
+        let Some(found) = found.filter(|found| top.stored_walk().nth(found.len()).is_some()) else {
+            let below = top.stored_walk().map(|visited| visited.node);
+            return std::iter::once(top).chain(below).collect();
+        };
+        let way_up = |node: &BagNode<'a>| std::iter::once(*node).chain(node.ancestors());
+        let mut nodes = Vec::from_iter(found.iter().filter_map(|id| tree.node_by_id(*id)));
+        nodes.retain(|node| way_up(node).any(|bag| bag.id() == top.id()));
+        nodes.sort_by_cached_key(|node| {
+            let steps = way_up(node).filter(|step| step.parent().is_some());
+            let mut places = Vec::from_iter(steps.map(|step| step.index()));
+            places.reverse();
+            places
+        });
+        nodes
+    }
+
+    /// Returns the winning write of the field `id` of a bag, unless it is null.
+    pub(super) fn id_write(&self, item: BagNode<'_>) -> Option<(Rank, Value)> {
+        let field = item.child("id")?.id();
+        let write = self.head.concurrent_writes(field, &Cell::Scalar).pop();
+        write.filter(|(_, id)| !id.is_null())
+    }
+
+    /// For a list, returns the items whose `id` another author has given to an earlier item.
+    pub(super) fn duplicates(&self, list: BagNode<'_>) -> Vec<(Path<'static>, NodeConflict)> {
+        if !marks::is_marked_list(list) {
+            return Vec::new();
+        }
         let mut writes: BTreeMap<_, Vec<Sibling>> = BTreeMap::new();
         let mut conflicts = Vec::new();
         for item in marks::children(list) {
-            let write = item
-                .child("id")
-                .and_then(|field| self.head.concurrent_writes(field.id(), &Cell::Scalar).pop());
-            let Some((rank, id)) = write.filter(|(_, id)| !id.is_null()) else {
+            let Some((rank, id)) = self.id_write(item) else {
                 continue;
             };
             let own = sibling(&rank, &id);

@@ -165,6 +165,7 @@ impl MergedValues {
 impl Reducer {
     /// Merges all shares with these functions from now on. [`Reducer::show_shares`] then brings a bag up to date.
     pub fn set_policies(&mut self, policies: Policies) {
+        self.conflicts = crate::ConflictIndex::default();
         self.merged = MergedValues {
             policies,
             ..MergedValues::default()

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::Bag;
+use dhlrs_path::Path;
 use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::{ConflictKind, Reducer};
 
@@ -63,6 +64,13 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
     }
     let shows = outcome.shows.as_held();
     assert_eq!(naive::held_by(&replica.bag), shows, "{what}: the bag");
+    replica.reducer.index_conflicts(&replica.bag);
+    let unindexed = replica.reducer.snapshot_of_tree();
+    assert_eq!(
+        replica.reducer.conflicts_below(&replica.bag, &Path::ROOT),
+        unindexed.conflicts_below(&replica.bag, &Path::ROOT),
+        "{what}: the index of conflicts"
+    );
     let mut fresh = Bag::new();
     (replica.reducer).show(&replica.reducer.whole_view(), &mut fresh, 1);
     assert_eq!(naive::held_by(&fresh), shows, "{what}: a bag from scratch");
@@ -188,7 +196,7 @@ fn a_revived_record_keeps_its_overruled_edit_across_a_restart() {
 }
 
 #[test]
-fn a_removal_around_a_removed_record_closes_its_conflict() {
+fn a_removal_around_a_removed_record_has_one_effect_across_a_restart() {
     run(1808, false, |reducer| reducer);
     run(716, true, |reducer| reducer);
 }

@@ -131,6 +131,15 @@ impl Store {
         if let Some((changes, lost)) = judged.changes {
             Committer::new(&mut self.serving).notify(&mut self.state, changes, lost, before);
         }
+        if !judged.later_removes.is_empty() {
+            let finished = self.with_kind(|kind, cx| match kind {
+                Kind::Replicated(own) => {
+                    own.finish_removal(&mut cx.replica(), now, judged.later_removes)
+                }
+                _ => Ok(()),
+            });
+            finished.map_err(Refusal::with_unknown_outcome)?;
+        }
         judged.result
     }
 

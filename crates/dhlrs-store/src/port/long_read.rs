@@ -3,7 +3,7 @@
 use std::fmt;
 
 use dhlrs_blob::Outline;
-use dhlrs_reducer::LentHashes;
+use dhlrs_reducer::{ConflictIndex, LentHashes};
 use dhlrs_wire::{Attribution, FeedsStatus, HistoryPage, ReadRow, Refusal, SignedAttribution};
 
 /// A computation that owns its input snapshots, so that the snapshots are freed on the worker thread.
@@ -16,6 +16,8 @@ pub(crate) enum Computed {
     Attributions(Vec<Attribution>),
     SignedAttributions(Vec<SignedAttribution>),
     Pages(Vec<Vec<ReadRow>>),
+    /// A listing of conflicts or its refusal, and the index that was lent for it.
+    Conflicts(Result<Vec<Vec<ReadRow>>, Refusal>, ConflictIndex),
     /// The checkpoint of a compaction point, and the requested chunk. `None`: the outline was requested.
     Checkpoint {
         mark: u64,

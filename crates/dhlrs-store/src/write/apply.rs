@@ -5,7 +5,7 @@
 
 use dhlrs_bag::document::Action;
 use dhlrs_bag::{Change, ChangeKind, Changes, Edit, GuardedEdit, Meta, MsgId, NodeId, Op, Shown};
-use dhlrs_feed::{Epoch, Run};
+use dhlrs_feed::{Epoch, Payload, Run};
 use dhlrs_path::Path;
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{
@@ -30,6 +30,8 @@ pub(crate) enum Decided {
         wrote: Wrote,
         /// The bags that the events replace by writing a diff.
         replaced: Vec<NodeId>,
+        /// The transactions to write once the events are committed.
+        later_removes: Vec<Vec<Payload>>,
     },
 }
 
@@ -54,6 +56,8 @@ pub(crate) struct Judged {
     pub(crate) changes: Option<(Changes, Lost)>,
     /// The event batches that this replica signed for the write.
     pub(crate) runs: Vec<Run>,
+    /// The transactions that a replica writes after a large removal, to remove its records whole.
+    pub(crate) later_removes: Vec<Vec<Payload>>,
     /// Paths of unstored, resolver-bound nodes whose cached values must be discarded.
     pub(crate) resets: Vec<Path<'static>>,
 }
@@ -74,6 +78,7 @@ impl Judged {
             result,
             changes: None,
             runs: Vec::new(),
+            later_removes: Vec::new(),
             resets: Vec::new(),
         }
     }
@@ -148,6 +153,7 @@ impl Judged {
         };
         let transaction = intent.atomic && parts > 1;
         let mut runs = Vec::new();
+        let mut later_removes = Vec::new();
         let records = match decided {
             Decided::Ops(ops) if is_stored => {
                 let change = Record::Change {
@@ -168,7 +174,9 @@ impl Judged {
                 now_ms,
                 wrote,
                 replaced,
+                later_removes: removes,
             } => {
+                later_removes = removes;
                 runs = wrote.runs;
                 let change = OwnChange {
                     meta: meta(),
@@ -205,6 +213,7 @@ impl Judged {
             deadlines: (!deadlines.is_empty()).then_some(Record::Deadlines(deadlines)),
             changes,
             runs,
+            later_removes,
             resets,
         }
     }

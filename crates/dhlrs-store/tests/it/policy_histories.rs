@@ -134,6 +134,9 @@ impl History {
                 node.set("a.x", value.map_or(Value::Null, Value::Int));
                 self.oracle.set(user, value);
             }
+            // After a compaction, the next value would return to the first incarnation. A concurrent write would then make a
+            // conflict of labels, which the oracle does not know.
+            "remove" if self.is_rooted && self.oracle.was_counter(user) => {}
             "remove" => {
                 node.remove(if number % 2 == 0 { "a.x" } else { "a" });
                 self.oracle.remove(user);

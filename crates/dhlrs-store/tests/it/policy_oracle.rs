@@ -15,7 +15,7 @@ pub(crate) enum Shown {
 
 #[derive(Debug)]
 enum Act {
-    /// With the earlier adds of its process that counted then: they return with it if it outlives a removal.
+    /// With the earlier adds of its process that counted then: they return with it if it outlives a `set` to null.
     Add {
         amount: i64,
         with: Known,
@@ -30,7 +30,9 @@ enum Act {
         policy: &'static str,
     },
     Plain(Option<i64>),
-    Remove,
+    Remove {
+        is_counter: bool,
+    },
     Bind(Option<&'static str>),
 }
 
@@ -38,6 +40,8 @@ enum Act {
 struct Edit {
     act: Act,
     seen: Known,
+    /// The number of counters that its user knew to be removed, one after the other.
+    life: usize,
     /// Whether it replaces all that it has seen, and not only edits of its kind.
     replaces_all: bool,
 }
@@ -89,7 +93,19 @@ impl Oracle {
     }
 
     pub(crate) fn remove(&mut self, user: &mut User) {
-        self.note(user, Act::Remove, true);
+        let is_counter = self.is_counter(user);
+        self.note(user, Act::Remove { is_counter }, true);
+    }
+
+    /// Whether the path had a counter that was removed, and has no counter now.
+    pub(crate) fn was_counter(&self, user: &User) -> bool {
+        self.life(user) > 0 && !self.is_counter(user)
+    }
+
+    fn life(&self, user: &User) -> usize {
+        let edits = user.known.iter().map(|at| &self.edits[*at]);
+        let removals = edits.filter(|edit| matches!(edit.act, Act::Remove { is_counter: true }));
+        removals.map(|edit| edit.life + 1).max().unwrap_or(0)
     }
 
     pub(crate) fn bind(&mut self, user: &mut User, policy: Option<&'static str>) {
@@ -144,10 +160,12 @@ impl Oracle {
 
     fn note(&mut self, user: &mut User, act: Act, replaces_all: bool) {
         let seen = user.known.clone();
+        let life = self.life(user);
         user.known.insert(self.edits.len());
         self.edits.push(Edit {
             act,
             seen,
+            life,
             replaces_all,
         });
     }
@@ -171,8 +189,11 @@ impl Oracle {
             );
             (later.replaces_all || is_alike) && later.seen.contains(&at)
         };
-        let known = user.known.iter().map(|at| (*at, &self.edits[*at].act));
-        let writes = known.filter(|(_, act)| !matches!(act, Act::Remove | Act::Bind(_)));
+        // The removal of a counter ends concurrent edits too.
+        let life = self.life(user);
+        let known = user.known.iter().filter(|at| self.edits[**at].life == life);
+        let known = known.map(|at| (*at, &self.edits[*at].act));
+        let writes = known.filter(|(_, act)| !matches!(act, Act::Remove { .. } | Act::Bind(_)));
         let stands = |at: usize| {
             !user
                 .known

@@ -1,13 +1,17 @@
 //! A record is whole or absent, and an edit that its removal overrules is listed until somebody settles it.
 
+mod large;
 mod law;
 
-use dhlrs_bag::{Edit, GuardedEdit, Name};
+use dhlrs_bag::{Branch, Edit, GuardedEdit, Name};
+use dhlrs_feed::{Capability, Operations};
 use dhlrs_reducer::RemovedRecord;
-use dhlrs_wire::{ControlRequest, Extra, Read, ReadRow, ReadTree, Request, Selection, View, views};
+use dhlrs_wire::{
+    ControlRequest, Extra, Read, ReadRow, ReadTree, RefusalKind, Request, Selection, View, views,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::bench::{Bench, intent, local, page, path};
+use crate::bench::{Bench, intent, local, page, path, set};
 use crate::kept_conflicts::compact;
 use crate::mesh::{Mesh, key};
 
@@ -28,9 +32,17 @@ fn save(at: &str, value: &impl Serialize) -> GuardedEdit {
     Edit::set_from(path(at), value).unwrap().into()
 }
 
+fn remove(at: &str) -> GuardedEdit {
+    Edit::Remove { path: path(at) }.into()
+}
+
 fn conflict_rows(node: &mut Bench) -> Vec<ReadRow> {
+    conflict_rows_at(node, "")
+}
+
+fn conflict_rows_at(node: &mut Bench, top: &str) -> Vec<ReadRow> {
     let read = Read {
-        selection: Selection::Path(path("")),
+        selection: Selection::Path(path(top)),
         depth: 1,
         view: View::Stored,
         arguments: Default::default(),
@@ -155,13 +167,9 @@ fn a_confirmed_save_and_a_record_that_is_created_again_survive() {
 
 #[test]
 fn a_second_removal_or_a_save_keeps_the_overruled_edit() {
-    let remove = Edit::Remove {
-        path: path("pumps.p"),
-    }
-    .into();
     let new = || save("pumps.p", &pump("new", 0));
     for (edit, extras) in [
-        (remove, vec![]),
+        (remove("pumps.p"), vec![]),
         (new(), vec![Extra::Confirm]),
         (new(), vec![]),
     ] {
@@ -190,7 +198,7 @@ fn the_files_of_both_editors_are_kept() {
 }
 
 #[test]
-fn a_full_table_drops_no_edit_and_ends_whole_removals() {
+fn a_full_table_drops_no_edit_and_refuses_removals_of_records() {
     let mut mesh = Mesh::around_root(2);
     let paths = Vec::from_iter((0..70).map(|number| format!("pumps.p{number}")));
     for at in paths.iter().map(String::as_str).chain(["last"]) {
@@ -210,10 +218,103 @@ fn a_full_table_drops_no_edit_and_ends_whole_removals() {
     assert_eq!(count[0].value, Some(70.into()));
     assert_eq!(mesh.nodes[0].problems(), ["conflicts_full"]);
 
-    mesh.nodes[0].remove("last");
-    mesh.nodes[1].set("last.hours", 2);
+    let refusal = mesh.nodes[0].write(vec![remove("last")]).unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::StoreFull);
+    mesh.nodes[0].remove("last.hours");
+
     write(&mut mesh.nodes[0], Vec::new(), settle("pumps", true));
     compact(&mut mesh);
-    assert!(mesh.nodes[0].shown("last.hours").is_some());
     assert!(mesh.nodes[0].problems().is_empty());
+    mesh.nodes[0].remove("last");
+}
+
+#[test]
+fn a_grant_without_remove_cannot_empty_a_bag_of_records() {
+    let mut mesh = Mesh::around_root(1);
+    mesh.join(2);
+    let operations = Operations::CREATE
+        .and(Operations::WRITE)
+        .and(Operations::CLEAR);
+    let capability = Capability {
+        operations,
+        ..Capability::default()
+    };
+    mesh.grant(2, capability);
+    mesh.meet(&[0, 1]);
+    let node = &mut mesh.nodes[1];
+    node.write(vec![save("pumps.p", &pump("old", 1))]).unwrap();
+    let refusal = node.write(vec![set("pumps", Branch::new())]).unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::NotGranted);
+    node.set("pumps.p", Branch::new());
+}
+
+#[test]
+fn a_removed_counter_stays_removed_and_its_conflict_has_the_sum() {
+    for removed_path in ["till.owed", "till"] {
+        let mut mesh = Mesh::of(2);
+        mesh.nodes[1].add("till.owed", 10).unwrap();
+        mesh.meet(&[0, 1]);
+        mesh.nodes[0].remove(removed_path);
+        mesh.nodes[1].add("till.owed", 1).unwrap();
+        mesh.meet(&[0, 1]);
+        for node in &mut mesh.nodes {
+            assert_eq!(node.shown("till.owed"), None);
+            let [(at, record)] = removed(node).try_into().unwrap();
+            assert_eq!((&*at, record.to_type().unwrap()), ("till.owed", 11));
+            node.add("till.owed", 2).unwrap();
+        }
+        mesh.meet(&[0, 1]);
+        assert_eq!(mesh.nodes[0].shown("till.owed").unwrap(), "4");
+    }
+}
+
+#[test]
+fn removing_the_bag_of_a_removed_record_keeps_its_conflict() {
+    let mut mesh = Mesh::of(4);
+    mesh.nodes[1].set("pumps.count", 1);
+    mesh.meet(&[1, 0]);
+    mesh.nodes[0]
+        .write(vec![save("pumps.p", &pump("old", 1))])
+        .unwrap();
+    mesh.meet(&[1, 0, 2]);
+    mesh.nodes[2].remove("pumps.p");
+    mesh.nodes[1].set("pumps.p.hours", 7);
+    mesh.meet(&[0, 1, 2, 3]);
+    // The bag has no live event of the record's author, so this removal does not name that feed.
+    mesh.nodes[3].remove("pumps");
+    mesh.meet(&[0, 1, 2, 3]);
+    for node in &mut mesh.nodes {
+        assert_eq!(removed_pumps(node), [pump("old", 7)]);
+    }
+}
+
+#[test]
+fn a_record_in_a_displaced_bag_is_listed_and_settled_by_either_spelling() {
+    for escape in ["~", "\\~"] {
+        let mut mesh = Mesh::of(2);
+        let node = &mut mesh.nodes[0];
+        node.write(vec![save("a.p", &pump("old", 1))]).unwrap();
+        node.set("a.count", 1);
+        node.set("b.count", 2);
+        mesh.meet(&[0, 1]);
+        mesh.nodes[0].remove("a.p");
+        mesh.nodes[1].set("a.p.hours", 7);
+        for (node, from) in mesh.nodes.iter_mut().zip(["a", "b"]) {
+            node.pass_ms(if from == "a" { 1 } else { 1_000 });
+            let (path, to, position) = (path(from), path("c"), None);
+            node.write(vec![Edit::Move { path, to, position }.into()])
+                .unwrap();
+        }
+        mesh.meet(&[0, 1]);
+        let node = &mut mesh.nodes[0];
+        let [(listed, _)] = removed(node).try_into().unwrap();
+        assert!(listed.starts_with("c\\~"), "{listed}");
+        let at = listed.replace("\\~", escape);
+        for top in [&at[..], at.strip_suffix(".p").unwrap()] {
+            let rows = conflict_rows_at(node, top);
+            assert!(rows.iter().any(|row| text_of(row, views::PATH) == listed));
+        }
+        assert!(write(node, Vec::new(), settle(&at, false)));
+        assert_eq!(removed(node), []);
+    }
 }

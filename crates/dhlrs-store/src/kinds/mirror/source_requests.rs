@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_path::{Path, Step};
+use dhlrs_path::Path;
 use dhlrs_wire::{
     Answer, ChangedRow, ChangesAnswer, ChangesPage, Incarnation, Reply, Request, Revision,
 };
@@ -241,7 +241,8 @@ impl Mirror {
         }
         for mut row in rows {
             if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &mut row {
-                *path = by_labels(path)
+                *path = path
+                    .to_labels()
                     .filter(|own| own.starts_with(&self.path))
                     .ok_or_else(unfit)?;
             }
@@ -375,21 +376,6 @@ impl Collected {
             rows: Vec::new(),
             bytes: 0,
         }
-    }
-}
-
-/// Converts a source path to the path in the mirror, where a `LABEL~ID` step of a replicated source becomes an ordinary
-/// label. `None`: the path contains another kind of step.
-fn by_labels(path: &Path<'static>) -> Option<Path<'static>> {
-    let labels = path.steps().map(|step| match step {
-        Step::Label(label) => Some(label.into_owned()),
-        Step::Displaced { label, hex } => Some(format!("{label}~{hex}")),
-        _ => None,
-    });
-    match path.query() {
-        None if !path.as_str().contains(['~', '#']) => Some(path.clone()),
-        None => Path::from_labels(labels.collect::<Option<Vec<_>>>()?).ok(),
-        Some(_) => None,
     }
 }
 

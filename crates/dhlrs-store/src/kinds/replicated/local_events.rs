@@ -80,7 +80,8 @@ impl Replicated {
     ) -> Result<(Ordered, Decided), Refusal> {
         let Plan {
             mut ordered,
-            transactions,
+            mut transactions,
+            later_removes,
             local,
             replacements,
             share_writer,
@@ -127,6 +128,7 @@ impl Replicated {
         let (now_ms, replaced) = (reduced_at(now), replacements.by_difference);
         room.take(&replaced)?;
         room.take_bytes(ordered.materialised_bytes)?;
+        let later_removes = transactions.split_off(transactions.len() - later_removes);
         let wrote = match replica.write(now, transactions, random, room) {
             Ok(wrote) => wrote,
             Err(error) => return Err(error.into_refusal(state)),
@@ -161,8 +163,22 @@ impl Replicated {
                 now_ms,
                 wrote,
                 replaced,
+                later_removes,
             },
         ))
+    }
+
+    /// Writes the Removes that follow a large removal. Each transaction has a log record of its own, because together they
+    /// may exceed one. They join the commit group of the removal.
+    pub(crate) fn finish_removal(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        removes: Vec<Vec<Payload>>,
+    ) -> Result<(), Refusal> {
+        removes.into_iter().try_for_each(|transaction| {
+            self.write_own(cx, now, Meta::default(), vec![transaction], Vec::new())
+        })
     }
 
     /// Logs local events. Their signed batches are sent once the batches are on disk.

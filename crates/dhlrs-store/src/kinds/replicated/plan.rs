@@ -12,7 +12,7 @@ use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
-use crate::kinds::replicated::removals::{begins_rewrite, settling_events};
+use crate::kinds::replicated::removals::{begins_rewrite, later_events, settling_events};
 use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
 use crate::write::order::{Edits, Ground, Ordered, Stands, order, refusal_of};
@@ -23,6 +23,8 @@ use crate::write::size_limit::Room;
 pub(super) struct Plan {
     pub(super) ordered: Ordered,
     pub(super) transactions: Vec<Vec<Payload>>,
+    /// The number of last transactions that only make the removal of records whole.
+    pub(super) later_removes: usize,
     /// Ops that only remove overlays. They do not become events.
     pub(super) local: Vec<Op>,
     pub(super) replacements: Replacements,
@@ -119,6 +121,8 @@ impl Planner<'_> {
             self.revision,
             self.room,
         )?;
+        let later = trial.attempt.take_later_removes();
+        let later_removes = later.len();
         let (Trial { attempt, local, .. }, emitted) = (trial, &self.intent.emitted);
         let (share_writer, replacements) = (attempt.share_writer(), attempt.replacements().clone());
         // A single edit may become several transactions, as a long sort does.
@@ -130,6 +134,7 @@ impl Planner<'_> {
         let mut transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
         let settling = settling_events(&replica.reducer, edits.extras);
         transactions.extend(settling.into_iter().map(|event| vec![event]));
+        transactions.extend(later_events(later)?);
         let transactions = below(capability, transactions);
         let caller_bytes = match self.grant {
             Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,
@@ -154,6 +159,7 @@ impl Planner<'_> {
         Ok(Plan {
             ordered,
             transactions,
+            later_removes,
             local,
             replacements,
             share_writer,
@@ -269,6 +275,7 @@ fn not_events(error: IntentError) -> Refusal {
     }
     let kind = match error.kind() {
         IntentErrorKind::TooLarge | IntentErrorKind::TooDeep => RefusalKind::TooLarge,
+        IntentErrorKind::ConflictsFull => RefusalKind::StoreFull,
         IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
         _ => RefusalKind::Invalid,
     };

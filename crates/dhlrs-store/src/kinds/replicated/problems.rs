@@ -138,8 +138,7 @@ impl Replica {
         if self.reducer.has_too_many_overruled() {
             problems.push(Problem::new(
                 ProblemKind::ConflictsFull,
-                "the table of removed records with open conflicts is full, so a record that is edited and removed \
-                 concurrently is only partly removed",
+                "the table of removed records with open conflicts is full, so this replica refuses to remove records",
             ));
         }
         problems

@@ -210,6 +210,10 @@ impl Replicated {
                 self.replica.reducer.return_hashes(hashes);
                 Reply::Feeds(status)
             }
+            Ok(Computed::Conflicts(pages, index)) => {
+                self.replica.reducer.return_conflict_index(index);
+                return self.answer_read(cx, now, running, pages.map(Computed::Pages), out);
+            }
             Ok(Computed::History(page)) => Reply::History(Box::new(page)),
             Ok(Computed::Attributions(found)) => Reply::Attributions(found),
             Ok(Computed::SignedAttributions(found)) => Reply::SignedAttributions(Some(found)),

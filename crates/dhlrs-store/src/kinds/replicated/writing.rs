@@ -27,7 +27,7 @@ const OWN_WRITTEN_BYTES_MAX: usize = 256;
 /// The maximum size in bytes of an encoded dependency.
 const DEP_BYTES_MAX: usize = 128;
 /// The maximum overhead in bytes of an event in a signed batch, compared with its separately encoded payload.
-const EVENT_HEAD_BYTES_MAX: usize = 16;
+pub(super) const EVENT_HEAD_BYTES_MAX: usize = 16;
 
 /// Why local events were not written.
 #[derive(Debug)]

@@ -24,28 +24,39 @@ pub(super) fn lane_of(reducer: &Reducer, present: &Tree, read: &Read) -> Option<
     let ReadTree::Reduced(name) = &read.tree else {
         return Some(Lane::Past);
     };
-    let top = match name.as_str() {
-        views::HISTORY_CUT => return Some(Lane::History),
-        views::CONFLICTS | views::CONFLICT_COUNT if reducer.may_have_overruled() => {
-            return Some(Lane::Conflicts);
+    match name.as_str() {
+        views::HISTORY_CUT => Some(Lane::History),
+        views::CONFLICTS | views::CONFLICT_COUNT => {
+            let is_long = reducer.may_have_overruled()
+                || !reducer.had_no_conflicts_within(SHORT_READ_ITEMS_MAX)
+                    && lists_large_branch(present, read);
+            is_long.then_some(Lane::Conflicts)
         }
-        views::CONFLICT_COUNT => present.root(),
-        views::CONFLICTS => present.stored_node(&path_of(read).without_query())?,
-        other => return views::subject(other).is_none().then_some(Lane::View),
+        other => views::subject(other).is_none().then_some(Lane::View),
+    }
+}
+
+/// Whether the read lists the conflicts of a branch that is large enough to need the reducer's index.
+fn lists_large_branch(present: &Tree, read: &Read) -> bool {
+    let top = match view_name(read).map(Name::as_str) {
+        Ok(views::CONFLICT_COUNT) => Some(present.root()),
+        Ok(views::CONFLICTS) => present.stored_node(&path_of(read).without_query()),
+        _ => None,
     };
-    top.stored_walk()
-        .nth(SHORT_READ_ITEMS_MAX)
-        .map(|_| Lane::Conflicts)
+    top.is_some_and(|top| top.stored_walk().nth(SHORT_READ_ITEMS_MAX).is_some())
 }
 
 impl Replicated {
     pub(super) fn read_named_view(
-        &self,
+        &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         read: Read,
     ) -> Answer {
+        if lists_large_branch(&cx.state.head.bag, &read) {
+            self.replica.reducer.index_conflicts(&cx.state.head.bag);
+        }
         let tree = self
             .replica
             .named_view(&cx.state.head.bag, view_name(&read)?, &read)?;
@@ -56,7 +67,7 @@ impl Replicated {
         Ok(Reply::Page(Box::new(page)))
     }
 
-    pub(super) fn other_tree(&self, state: &State, read: Read) -> Result<LongRead, Refusal> {
+    pub(super) fn other_tree(&mut self, state: &State, read: Read) -> Result<LongRead, Refusal> {
         if let ReadTree::Past(stamp) = read.tree {
             return Ok(self.past(state, stamp, read));
         }
@@ -67,11 +78,16 @@ impl Replicated {
         if name.as_str() == views::HISTORY_CUT {
             return Ok(self.history_cut(state, read));
         }
-        let reducer = self.replica.reducer.snapshot_of_tree();
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
+        let is_large = lists_large_branch(&present, &read);
+        let mut reducer = self.replica.reducer.lend_conflict_index();
         Ok(LongRead::new(move || {
-            let tree = conflicts_view(&reducer, &present, &name, &read)?;
-            Ok(Computed::Pages(whole_pages(read, tree, revision)))
+            if is_large {
+                reducer.index_conflicts(&present);
+            }
+            let tree = conflicts_view(&reducer, &present, &name, &read);
+            let pages = tree.map(|tree| whole_pages(read, tree, revision));
+            Ok(Computed::Conflicts(pages, reducer.into_conflict_index()))
         }))
     }
 

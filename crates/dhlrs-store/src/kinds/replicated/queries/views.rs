@@ -117,7 +117,6 @@ pub(super) fn cut_view(cut: Option<Stamp>) -> Result<Snapshot, Refusal> {
     Ok(rows.bag.snapshot())
 }
 
-/// Costs O(bag nodes at and below the path).
 fn list_conflicts(
     reducer: &Reducer,
     bag: &Tree,

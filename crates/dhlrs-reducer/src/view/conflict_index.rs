@@ -1,0 +1,166 @@
+//! The bag nodes that have conflicts. The first listing finds them, and each later one examines only the changes since.
+//!
+//! The index is not saved, and costs a write nothing until a listing has built it.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, NodeId, Tree};
+use dhlrs_feed::IdSet;
+
+use crate::Reducer;
+
+/// The number of changed bag nodes that are tracked in a tree of any size.
+const STALE_NODES_MIN: usize = 4096;
+
+const LAST_ID: NodeId = NodeId::from_bytes([u8::MAX; 16]);
+
+/// The bag nodes that have conflicts.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct ConflictIndex {
+    /// The bag nodes that had a conflict at the last update. A list stands for its duplicate items.
+    found: BTreeSet<NodeId>,
+    /// Each bag that has had a field `id`, after a hash of that `id` and of the bag's parent.
+    items: BTreeSet<(u64, NodeId)>,
+    /// The hashes that occur in `items` more than once, each after the parent of the items.
+    repeats: BTreeSet<(NodeId, u64)>,
+    /// The bag nodes that have changed since the last update. `None`: any bag node may have changed.
+    stale: Option<IdSet>,
+    /// Whether another thread has the index. If so, `stale` lists the changes since it was lent.
+    is_lent: bool,
+}
+
+impl ConflictIndex {
+    /// Notes changed bag nodes in a tree of `nodes` bag nodes.
+    pub(crate) fn outdate(&mut self, ids: impl IntoIterator<Item = NodeId>, nodes: usize) {
+        if let Some(stale) = &mut self.stale {
+            stale.extend(ids);
+            // Starting again is then about as fast, and drops the outdated items.
+            if stale.len().max(self.items.len() / 2) > STALE_NODES_MIN.max(nodes) {
+                *self = Self::default();
+            }
+        }
+    }
+
+    /// Returns the bag nodes that have conflicts. `None`: the index needs an update.
+    pub(super) fn found(&self) -> Option<&BTreeSet<NodeId>> {
+        (self.stale_len() == Some(0)).then_some(&self.found)
+    }
+
+    fn stale_len(&self) -> Option<usize> {
+        let stale = self.stale.as_ref().filter(|_| !self.is_lent);
+        stale.map(IdSet::len)
+    }
+
+    fn items_with(&self, hash: u64) -> impl Iterator<Item = NodeId> {
+        let all = (hash, NodeId::from_bytes([0; 16]))..=(hash, LAST_ID);
+        self.items.range(all).map(|(_, item)| *item)
+    }
+}
+
+#[doc(hidden)]
+impl Reducer {
+    /// Whether the last [`Reducer::index_conflicts`] has found no conflict, and at most so many bag nodes have changed since.
+    #[must_use]
+    pub fn had_no_conflicts_within(&self, changes_max: usize) -> bool {
+        let index = &self.conflicts;
+        index.found.is_empty() && index.stale_len().is_some_and(|len| len <= changes_max)
+    }
+
+    /// Updates the index for the shown tree. The first call, and the first after a compaction point, examines all bag nodes.
+    pub fn index_conflicts(&mut self, tree: &Tree) {
+        let mut index = std::mem::take(&mut self.conflicts);
+        let ids = if let Some(mut stale) = index.stale.take().filter(|_| !index.is_lent) {
+            // A removed bag and a list have conflicts that depend on their content.
+            let shown = Vec::from_iter(stale.iter().filter_map(|id| tree.node_by_id(*id)));
+            stale.extend(
+                shown
+                    .iter()
+                    .flat_map(BagNode::ancestors)
+                    .map(|bag| bag.id()),
+            );
+            Vec::from_iter(stale)
+        } else {
+            index = ConflictIndex::default();
+            let all = tree.root().stored_walk().map(|visited| visited.node.id());
+            all.chain([NodeId::ROOT]).collect()
+        };
+        for item in &ids {
+            self.head.tree.nodes.pages.pack_surplus();
+            if let Some((list, hash)) = self.hashed_id(tree, *item) {
+                index.items.insert((hash, *item));
+                if index.items_with(hash).nth(1).is_some() {
+                    index.repeats.insert((list, hash));
+                }
+            }
+        }
+        for id in ids {
+            self.head.tree.nodes.pages.pack_surplus();
+            let has_conflict = tree.node_by_id(id).is_some_and(|node| {
+                !self.conflicts_of(id).is_empty()
+                    || self.has_repeat(&mut index, tree, id) && !self.duplicates(node).is_empty()
+            });
+            if has_conflict {
+                index.found.insert(id);
+            } else {
+                index.found.remove(&id);
+            }
+        }
+        index.stale = Some(IdSet::default());
+        self.conflicts = index;
+    }
+
+    /// Returns a copy with the current tree and with the index, for another thread. Pass the copy's
+    /// [`Reducer::into_conflict_index`] to [`Reducer::return_conflict_index`] before the next call.
+    #[must_use]
+    pub fn lend_conflict_index(&mut self) -> Self {
+        let meanwhile = ConflictIndex {
+            stale: Some(IdSet::default()),
+            is_lent: true,
+            ..ConflictIndex::default()
+        };
+        let mut copy = self.snapshot_of_tree();
+        copy.conflicts = std::mem::replace(&mut self.conflicts, meanwhile);
+        copy
+    }
+
+    #[must_use]
+    pub fn into_conflict_index(self) -> ConflictIndex {
+        self.conflicts
+    }
+
+    /// Takes back a lent index, unless the tree was rebuilt in the meantime.
+    pub fn return_conflict_index(&mut self, index: ConflictIndex) {
+        if self.conflicts.is_lent {
+            let changed = std::mem::replace(&mut self.conflicts, index).stale;
+            let nodes = self.head.tree.nodes.len();
+            self.conflicts.outdate(changed.into_iter().flatten(), nodes);
+        }
+    }
+
+    /// Whether two children of a bag have the same `id`. Forgets the repeats that have ended.
+    fn has_repeat(&self, index: &mut ConflictIndex, tree: &Tree, list: NodeId) -> bool {
+        while let Some(&repeat) = index.repeats.range((list, 0)..=(list, u64::MAX)).next() {
+            let is_current = |item: &NodeId| self.hashed_id(tree, *item) == Some(repeat);
+            if index
+                .items_with(repeat.1)
+                .filter(is_current)
+                .nth(1)
+                .is_some()
+            {
+                return true;
+            }
+            index.repeats.remove(&repeat);
+        }
+        false
+    }
+
+    /// Returns the parent of a bag, and a hash of that parent and of the bag's field `id`.
+    fn hashed_id(&self, tree: &Tree, item: NodeId) -> Option<(NodeId, u64)> {
+        let item = tree.node_by_id(item)?;
+        let (_, id) = self.id_write(item)?;
+        let list = item.parent()?.id();
+        let hash = blake3::hash(format!("{list} {} {id}", id.type_name()).as_bytes());
+        Some((list, u64::from_le_bytes(*hash.as_bytes().first_chunk()?)))
+    }
+}
