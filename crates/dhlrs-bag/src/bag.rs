@@ -134,6 +134,14 @@ impl Bag {
         }
     }
 
+    /// Gives a bag node another id, without a change. Returns `false` if the bag node is missing, or the id is in use.
+    #[doc(hidden)]
+    pub fn reidentify(&mut self, old: NodeId, new: NodeId) -> bool {
+        let tree = self.tree_mut();
+        let at = tree.by_id(old).filter(|_| tree.by_id(new).is_none());
+        at.map(|at| tree.reidentify(at, new)).is_some()
+    }
+
     fn apply_quietly(&mut self, ops: &[Op]) {
         let revision = self.next_revision();
         Applier::quiet(&mut self.tree, revision).run(ops);

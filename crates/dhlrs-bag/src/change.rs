@@ -24,7 +24,8 @@ pub struct Change {
         serde(deserialize_with = "crate::serde_impls::bounded::<_, _, { dhlrs_path::DEPTH_MAX }>")
     )]
     pub ancestors: Vec<NodeId>,
-    /// The ancestor bags of `old_path`, if they differ from those of `path`.
+    /// The ancestor bags of `old_path`, if they differ from those of `path`. Without `old_path`, the
+    /// [successor](Self::successor), if there is one.
     #[cfg_attr(
         feature = "serde",
         serde(deserialize_with = "crate::serde_impls::bounded::<_, _, { dhlrs_path::DEPTH_MAX }>")
@@ -48,6 +49,14 @@ pub struct Change {
 }
 
 impl Change {
+    /// Returns the id that the node has from now on, if a replicated store has replaced its value whole.
+    pub fn successor(&self) -> Option<NodeId> {
+        self.old_ancestors
+            .first()
+            .copied()
+            .filter(|_| self.old_path.is_none())
+    }
+
     /// Returns whether the change affects the whole subtree at `path` (and at `old_path`), rather than only the node.
     pub fn is_of_branch(&self) -> bool {
         match self.kind {

@@ -8,6 +8,7 @@ mod encoding;
 mod import;
 #[cfg(feature = "json")]
 mod json;
+mod members;
 #[cfg(feature = "serde")]
 mod typed;
 
@@ -17,6 +18,9 @@ use crate::fit::check_value;
 use crate::{BagNode, EditErrorKind, List, Text, VALUE_BYTES_MAX, Value, marks};
 pub use action::{Action, NewItem, Placement};
 pub use import::{ImportForm, ImportMode, ImportPart, ImportRules};
+#[cfg(feature = "serde")]
+pub(crate) use members::TAGS_MAX;
+pub use members::{Form, Members, Typing};
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +30,7 @@ pub enum Document {
     /// The items of a list.
     List(Vec<Self>),
     /// The members of an object, each with its key.
-    Object(Vec<(Text, Self)>),
+    Object(Members),
 }
 
 impl Document {
@@ -38,7 +42,10 @@ impl Document {
     pub fn of(node: BagNode<'_>) -> Self {
         if let Some(fields) = marks::file_fields(node.value(), node.attributes()) {
             let fields = fields.map(|(name, value)| (name.into(), Self::Scalar(value)));
-            return Self::Object(vec![(marks::FILE.into(), Self::Object(fields.into()))]);
+            return Self::Object(Members::from_iter([(
+                marks::FILE.into(),
+                Self::Object(Members::from_iter(fields)),
+            )]));
         }
         if let Some(value) = node.value() {
             return Self::of_value(value);

@@ -72,6 +72,9 @@ impl Value {
     }
 }
 
+/// The typing of each struct and variant, by the index of its row.
+pub(crate) type Typings = std::collections::BTreeMap<usize, Box<crate::document::Typing>>;
+
 impl Content {
     /// Serializes a value into content that [`Tree::get_as`] can read back.
     ///
@@ -91,7 +94,7 @@ impl Content {
     /// lists, and store keys that are not valid labels. Labels may repeat.
     pub(crate) fn marked_rows<T: Serialize + ?Sized>(
         value: &T,
-    ) -> Result<Vec<crate::Row>, TypedError> {
+    ) -> Result<(Vec<crate::Row>, Typings), TypedError> {
         writer::rows(value, true)
     }
 }

@@ -1,8 +1,9 @@
 //! The three-way merge of a form: the document that it has read, the one that it saves, and the stored one.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::document::Document;
+use dhlrs_bag::document::{Document, Members};
 use dhlrs_bag::{Text, Value, longest_rising};
 use dhlrs_path::Path;
 
@@ -49,10 +50,14 @@ fn merge(
         .any(files::is_description);
     let merged = match (base, saved, stored) {
         _ if base == saved || base.map(digest) == saved.map(digest) => return Ok(stored.cloned()),
-        (Some(Object(base)), Some(Object(saved)), Some(Object(stored))) if !is_file => {
+        (Some(Object(base)), Some(Object(saved)), Some(Object(stored)))
+            if !is_file && continues(saved, base) && continues(stored, base) =>
+        {
             members(path, base, saved, stored)?
         }
-        (None, Some(Object(saved)), Some(Object(stored))) if !is_file => {
+        (None, Some(Object(saved)), Some(Object(stored)))
+            if !is_file && continues(saved, stored) =>
+        {
             members(path, &[], saved, stored)?
         }
         (Some(List(base)), Some(List(saved)), Some(List(stored)))
@@ -69,6 +74,15 @@ fn merge(
     Ok(Some(merged))
 }
 
+/// Whether an object has the variant of an earlier version, and is no other indivisible value.
+fn continues(later: &Members, earlier: &Members) -> bool {
+    let earlier = LazyCell::new(|| by_key(earlier));
+    later.continues(|key, member| {
+        let other = earlier.get(&Text::new(key));
+        other.is_some_and(|other| member.is_none_or(|member| member == *other))
+    })
+}
+
 pub(crate) fn outdated(path: &str, is_there: bool) -> PlanError {
     let what = if is_there {
         "has changed"
@@ -81,12 +95,13 @@ pub(crate) fn outdated(path: &str, is_there: bool) -> PlanError {
 fn members(
     path: &str,
     base: &[(Text, Document)],
-    saved: &[(Text, Document)],
+    saved: &Members,
     stored: &[(Text, Document)],
 ) -> Result<Document, PlanError> {
-    let versions = [base, saved, stored].map(by_key);
+    let versions = [base, &saved[..], stored].map(by_key);
     let mut known = BTreeSet::new();
-    let mut merged = Vec::new();
+    let mut merged = Members::default();
+    merged.typing.clone_from(&saved.typing);
     for (key, _) in stored
         .iter()
         .chain(saved)

@@ -12,6 +12,7 @@ use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::UniqueLabels;
 use crate::planter::Style;
 use crate::seen::{Seen, pair};
+use crate::whole::is_whole_step;
 use crate::{Context, LabelSeed, sources};
 
 /// The maximum number of edits in a difference. It leaves room in a request for the caller's other edits.
@@ -68,7 +69,7 @@ impl StoredCopy {
         action: &Action,
         seed: LabelSeed<'_>,
     ) -> Result<Vec<GuardedEdit>, PlanError> {
-        let edits = self.write(seed, None, |writer| match action {
+        let mut edits = self.write(seed, None, |writer| match action {
             Action::Set(document, placement) => writer.set(&self.inner, document, placement),
             Action::Update(document) => writer.update(&self.inner, document),
             Action::Save { base, value } => {
@@ -81,6 +82,8 @@ impl StoredCopy {
             }
             _ => Err(invalid("only the store can plan this step")),
         })?;
+        // A large document may be written in parts, and a part cannot be a whole value.
+        edits.retain(|edit| !is_whole_step(edit));
         self.outer(edits, EDITS_MAX)
     }
 
@@ -117,6 +120,7 @@ impl StoredCopy {
                         path.clone(),
                         list.clone().into_value().unwrap_or_default(),
                     ))?,
+                edit if is_whole_step(edit) => continue,
                 edit => bag.edit(edit.clone())?,
             };
         }

@@ -95,6 +95,7 @@ impl<'a> Writer<'a> {
                 (rearranges && style.context.is_replica).then(|| self.arrange(path, &planted));
             let moved = moved.transpose()?;
             let present = moved.as_ref().map_or(old, |tree| tree.stored_node(path));
+            planted.mark_whole(path, style.context.is_replica, &mut self.edits)?;
             let mut put = planted.put(path.clone(), present, placement.position.clone())?;
             if let Edit::Set { overwrite, .. } = &mut put {
                 *overwrite = placement.overwrite;
@@ -211,6 +212,7 @@ impl<'a> Writer<'a> {
             .and_then(|tree| tree.stored_node(path))
             .unwrap_or(old);
         self.updated.push(path.clone());
+        planted.mark_whole(path, false, &mut self.edits)?;
         let mut difference = Difference {
             edits: &mut self.edits,
             defers_lists: self.style.is_copy,

@@ -89,7 +89,7 @@ impl Difference<'_> {
                 self.edits.push(Edit::document(path.clone(), update));
                 None
             }
-            (PlantedContent::Bag(children), None) => Some(children),
+            (PlantedContent::Bag(children), None) if !new.is_whole => Some(children),
             _ => {
                 self.edits.push(new.put(path, Some(old), None)?);
                 return Ok(());

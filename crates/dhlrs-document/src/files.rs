@@ -104,7 +104,7 @@ pub(crate) fn refuse_extended(members: &[(Text, Document)]) -> Result<(), PlanEr
     let mut described = members
         .iter()
         .filter(|(key, _)| key.as_str() == marks::FILE);
-    if described.any(|member| parse(&Document::Object(vec![member.clone()])).is_some()) {
+    if described.any(|member| parse(&Document::Object(vec![member.clone()].into())).is_some()) {
         return Err(invalid(
             "`$file` must be the only key of its object: put the other fields beside that object",
         ));
@@ -140,6 +140,7 @@ pub fn attached_hashes(action: &Action) -> BTreeSet<&str> {
         | Action::Move { .. }
         | Action::Add(_)
         | Action::Import(_)
+        | Action::Whole
         | Action::RequireNoChildren => BTreeSet::new(),
     }
 }

@@ -48,6 +48,7 @@ mod planted;
 mod planter;
 mod scalars;
 mod seen;
+mod whole;
 
 pub use basis::{Basis, StoredCopy};
 pub use context::Context;

@@ -22,6 +22,7 @@ use crate::labels::UniqueLabels;
 use crate::patch::patch;
 use crate::paths::{Place, Reach, check_label, check_merge, follow};
 use crate::planter::Style;
+use crate::whole::is_whole_step;
 use fork::Fork;
 use plain_set::{keep_type, replace_file, save_of_list};
 
@@ -34,6 +35,8 @@ pub struct Plan<'a> {
     pub adds: Vec<(usize, Path<'static>, Value)>,
     /// The bag nodes that were written as a difference. At and below them, new content keeps its TTL.
     pub updated: Vec<Path<'static>>,
+    /// The paths whose new content a replica writes whole.
+    pub whole: Vec<Path<'static>>,
     /// The bag nodes whose own TTL ends, although no edit replaces them.
     pub cleared: Vec<(Path<'static>, NodeId)>,
     /// The given and the resolved path of each `set` with a position. Afterwards, the given one may select another item.
@@ -201,7 +204,23 @@ impl<'a> Planner<'a, '_> {
         }
     }
 
+    /// Records a [`Whole`](Action::Whole) step. Returns whether the edit is one.
+    fn take_whole(&mut self, edit: &Edit) -> bool {
+        let is_whole = is_whole_step(edit);
+        if is_whole && self.style.context.is_replica {
+            self.plan.whole.push(edit.path().clone());
+        }
+        is_whole
+    }
+
     fn convert(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
+        if self.take_whole(&step.edit) {
+            self.push_all(
+                step.precondition
+                    .map(|condition| check_edit(step.edit.path(), condition)),
+            );
+            return Ok(());
+        }
         if let Edit::Document { path, action } = &step.edit {
             return self.document(path, action, step.precondition);
         }
@@ -425,6 +444,7 @@ impl<'a> Planner<'a, '_> {
                 let path = by_labels(path, tree.stored_node(path));
                 self.plan.adds.push((self.step, path, amount.clone()));
             }
+            Action::Whole => {}
             Action::RequireNoChildren => {
                 let node = tree
                     .stored_node(path)
@@ -435,11 +455,12 @@ impl<'a> Planner<'a, '_> {
             }
         }
         let Writer {
-            edits,
+            mut edits,
             updated,
             cleared,
             ..
         } = writer;
+        edits.retain(|edit| !self.take_whole(edit));
         self.plan.updated.extend(updated);
         self.plan.cleared.extend(cleared);
         let mut edits = Vec::from_iter(edits.into_iter().map(GuardedEdit::from));

@@ -1,5 +1,6 @@
 //! The bag nodes that a document has become, each with the stored bag node that it continues.
 
+use dhlrs_bag::document::Action;
 use dhlrs_bag::{Attributes, BagNode, Branch, Content, Edit, Label, Position, Row, Value, marks};
 use dhlrs_path::Path;
 
@@ -11,6 +12,8 @@ pub(crate) struct Planted<'a> {
     pub(crate) content: PlantedContent<'a>,
     /// `None`: the bag node is new.
     pub(crate) origin: Option<BagNode<'a>>,
+    /// Whether the content must not merge with concurrent writes.
+    pub(crate) is_whole: bool,
 }
 
 pub(crate) enum PlantedContent<'a> {
@@ -58,6 +61,33 @@ impl Planted<'_> {
             position,
             overwrite: false,
         })
+    }
+
+    /// Adds a [`Whole`](Action::Whole) step for each outermost value that is written whole. With `puts`, each such value
+    /// that replaces a bag below `path` is also written, because a replica would compare it with that bag.
+    pub(crate) fn mark_whole(
+        &self,
+        path: &Path<'static>,
+        puts: bool,
+        edits: &mut Vec<Edit>,
+    ) -> Result<(), PlanError> {
+        if self.is_whole {
+            edits.push(Edit::document(path.clone(), Action::Whole));
+        } else if let PlantedContent::Bag(children) = &self.content {
+            for child in children.iter().filter(|child| child.has_whole()) {
+                let path = path.child(&child.label)?;
+                child.mark_whole(&path, puts, edits)?;
+                if puts && child.is_whole && child.origin.is_some_and(|old| old.is_bag()) {
+                    edits.push(child.put(path, child.origin, None)?);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn has_whole(&self) -> bool {
+        self.is_whole
+            || matches!(&self.content, PlantedContent::Bag(children) if children.iter().any(Self::has_whole))
     }
 
     fn value(&self) -> Option<&Value> {

@@ -194,6 +194,11 @@ impl<'a> Planter<'a> {
             attributes,
             content,
             origin: old,
+            is_whole: self.style.writes_whole(
+                document,
+                old,
+                old.map(|old| old.id()) == self.top.map(|top| top.id()),
+            ),
         };
         planted.mark(
             marks::SHAPE,
@@ -251,6 +256,7 @@ impl<'a> Planter<'a> {
             attributes: old.attributes().clone(),
             content: PlantedContent::Kept(old),
             origin: Some(old),
+            is_whole: false,
         }
     }
 

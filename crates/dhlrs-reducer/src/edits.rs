@@ -8,3 +8,4 @@ pub(crate) mod op_bytes;
 pub(crate) mod positions;
 pub(crate) mod replacements;
 pub(crate) mod values;
+mod whole_values;

@@ -10,4 +10,5 @@ pub(crate) mod overruled_list;
 mod reconstruction;
 mod record_ops;
 pub(crate) mod removal;
+pub(crate) mod replaced;
 pub(crate) mod table;

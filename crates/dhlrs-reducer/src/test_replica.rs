@@ -143,6 +143,7 @@ impl TestReplica {
         };
         let plan = plan(self.bag(), steps, &context)?;
         self.attempt(|attempt| {
+            attempt.write_whole(&plan.whole);
             for (_, edit) in &plan.edits {
                 let ops = attempt.bag().order(edit)?;
                 attempt.take(&ops)?;

@@ -190,6 +190,26 @@ impl Index {
             })
         });
         self.follow(change);
+        if let Some(successor) = change.successor() {
+            self.follow_successor(change, successor);
+        }
+    }
+
+    /// Moves the subscriptions of a replaced node to its successor.
+    fn follow_successor(&mut self, change: &Change, successor: NodeId) {
+        let filed = [&self.nodes, &self.bags, &self.branches].map(|filed| filed.get(&change.id));
+        for key in Vec::from_iter(filed.into_iter().flatten().flatten().copied()) {
+            let Some(Entry { target, kinds }) = self.entries.get(&key) else {
+                continue;
+            };
+            let (mut target, kinds) = (target.clone(), *kinds);
+            if let Target::Node(place) | Target::Bag(place) | Target::Branch(place) = &mut target {
+                place.id = successor;
+                place.ancestors.clone_from(&change.ancestors);
+            }
+            self.remove(key);
+            self.insert(key, target, kinds);
+        }
     }
 
     fn reach_patterns(&self, change: &Change, reaches: &mut Vec<Reach>) {

@@ -236,15 +236,17 @@ impl Selector {
     }
 
     fn follow(&mut self, change: &Change) {
-        if !changes_places(change) {
-            return;
-        }
         let (Target::Node(place) | Target::Bag(place) | Target::Branch(place)) = &mut self.target
         else {
             return;
         };
-        if let Some(ancestors) = ancestors_after(place.id, &place.ancestors, change) {
+        if changes_places(change)
+            && let Some(ancestors) = ancestors_after(place.id, &place.ancestors, change)
+        {
             place.ancestors = ancestors;
+        }
+        if let Some(successor) = change.successor().filter(|_| change.id == place.id) {
+            place.id = successor;
         }
     }
 }

@@ -72,6 +72,8 @@ pub enum Extra {
     /// keeps that type, if it can. So does a number or a boolean over a text that looks like one. In a plain edit, bytes
     /// are the spelling of a number.
     Untyped,
+    /// A replica writes the new content at this path whole, so that it does not merge with concurrent writes.
+    Whole(#[serde(with = "text")] Path<'static>),
 }
 
 /// The time to live (TTL) of a bag node.
@@ -129,6 +131,14 @@ pub enum Receipt {
 }
 
 impl Extra {
+    /// The paths of all [`Whole`](Self::Whole) options.
+    pub fn whole_paths(extras: &[Self]) -> impl Iterator<Item = &Path<'static>> {
+        extras.iter().filter_map(|extra| match extra {
+            Self::Whole(path) => Some(path),
+            _ => None,
+        })
+    }
+
     /// The path and the amount of each add among these extras.
     pub fn adds(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, &Value)> {
         extras.iter().filter_map(|extra| match extra {

@@ -287,6 +287,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Add { path, .. }
         | Extra::Expire { path, .. }
         | Extra::Settle { path, .. }
+        | Extra::Whole(path)
         | Extra::Locked(path) => Some(path.borrowed()),
         Extra::Confirm
         | Extra::Lead(_)

@@ -49,6 +49,8 @@ pub enum Action {
     RequireNoChildren,
     /// Merges the objects of a part of a file, and replaces its lists.
     Import(ImportPart),
+    /// Changes nothing. A replica writes the content that the other steps give to this path whole.
+    Whole,
 }
 
 impl Action {
@@ -88,7 +90,7 @@ impl Action {
     pub const fn may_create(&self) -> bool {
         !matches!(
             self,
-            Self::Save { .. } | Self::Move { .. } | Self::RequireNoChildren
+            Self::Save { .. } | Self::Move { .. } | Self::RequireNoChildren | Self::Whole
         )
     }
 
@@ -109,7 +111,7 @@ impl Action {
             // A store skips a row that is too large, and writes the others.
             Self::Import(_) => Ok(()),
             Self::Add(amount) => check_value(amount),
-            Self::Move { .. } | Self::RequireNoChildren => Ok(()),
+            Self::Move { .. } | Self::RequireNoChildren | Self::Whole => Ok(()),
         }
     }
 }

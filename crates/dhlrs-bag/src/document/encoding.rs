@@ -7,15 +7,15 @@ use serde::de::{Error, SeqAccess, Visitor};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Document;
+use super::{Document, Members, Typing};
 use crate::{Text, Value};
 
 /// A list or an object states the number of its children. Each member of an object follows its key.
 #[derive(Serialize, Deserialize)]
-enum Part<V, K> {
+enum Part<V, K, T> {
     Scalar(V),
     List(usize),
-    Object(usize),
+    Object(usize, Option<T>),
     Key(K),
 }
 
@@ -36,7 +36,7 @@ fn count(document: &Document) -> usize {
 }
 
 fn write<S: SerializeSeq>(document: &Document, parts: &mut S) -> Result<(), S::Error> {
-    let push = |parts: &mut S, part: Part<&Value, &Text>| parts.serialize_element(&part);
+    let push = |parts: &mut S, part: Part<&Value, &Text, &Typing>| parts.serialize_element(&part);
     match document {
         Document::Scalar(value) => push(parts, Part::Scalar(value)),
         Document::List(items) => {
@@ -44,7 +44,10 @@ fn write<S: SerializeSeq>(document: &Document, parts: &mut S) -> Result<(), S::E
             items.iter().try_for_each(|item| write(item, parts))
         }
         Document::Object(members) => {
-            push(parts, Part::Object(members.len()))?;
+            push(
+                parts,
+                Part::Object(members.len(), members.typing.as_deref()),
+            )?;
             members.iter().try_for_each(|(key, member)| {
                 push(parts, Part::Key(key))?;
                 write(member, parts)
@@ -70,7 +73,7 @@ impl<'de> Visitor<'de> for Parts {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Document, A::Error> {
         let document = read(&mut parts, 0)?;
-        match parts.next_element::<Part<Value, Text>>()? {
+        match parts.next_element::<Part<Value, Text, Box<Typing>>>()? {
             None => Ok(document),
             Some(_) => Err(Error::custom("a part follows the document")),
         }
@@ -81,18 +84,23 @@ fn read<'de, A: SeqAccess<'de>>(parts: &mut A, depth: usize) -> Result<Document,
     if depth > DEPTH_MAX + 1 {
         return Err(Error::custom("the document is nested too deeply"));
     }
-    match parts.next_element::<Part<Value, Text>>()? {
+    match parts.next_element::<Part<Value, Text, Box<Typing>>>()? {
         Some(Part::Scalar(value)) => Ok(Document::of_value(&value)),
         Some(Part::List(len)) => {
             let items = (0..len).map(|_| read(parts, depth + 1));
             items.collect::<Result<_, _>>().map(Document::List)
         }
-        Some(Part::Object(len)) => {
-            let members = (0..len).map(|_| match parts.next_element::<Part<Value, Text>>()? {
-                Some(Part::Key(key)) => Ok((key, read(parts, depth + 1)?)),
-                _ => Err(Error::custom("a key is missing")),
-            });
-            members.collect::<Result<_, _>>().map(Document::Object)
+        Some(Part::Object(len, typing)) => {
+            let members =
+                (0..len).map(
+                    |_| match parts.next_element::<Part<Value, Text, Box<Typing>>>()? {
+                        Some(Part::Key(key)) => Ok((key, read(parts, depth + 1)?)),
+                        _ => Err(Error::custom("a key is missing")),
+                    },
+                );
+            let mut members: Members = members.collect::<Result<_, _>>()?;
+            members.typing = typing;
+            Ok(Document::Object(members))
         }
         _ => Err(Error::custom("a value is missing")),
     }

@@ -66,7 +66,7 @@ impl Document {
             [(key, Self::Scalar(member))] if let Some(value) = typed_value(key, member)? => {
                 Ok(Self::Scalar(value))
             }
-            _ => Ok(Self::Object(members)),
+            _ => Ok(Self::Object(members.into())),
         }
     }
 }

@@ -5,8 +5,9 @@ use std::iter::Peekable;
 
 use serde::Serialize;
 
-use super::Document;
+use super::{Document, Members};
 use crate::marks::{self, Shape};
+use crate::typed::Typings;
 use crate::{Content, Row, Text, TypedError};
 
 impl Document {
@@ -16,24 +17,27 @@ impl Document {
     ///
     /// Fails like [`Content::from_type`], except that any string can be a key.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
-        let mut rows = Content::marked_rows(value)?.into_iter().peekable();
+        let (rows, mut typings) = Content::marked_rows(value)?;
+        let mut rows = rows.into_iter().enumerate().peekable();
         let top = rows.next();
-        top.map_or(Ok(Self::Object(Vec::new())), |top| {
-            Self::of_rows(top, &mut rows)
+        top.map_or(Ok(Self::Object(Members::default())), |top| {
+            Self::of_rows(top, &mut rows, &mut typings)
         })
     }
 
     fn of_rows(
-        top: Row,
-        rows: &mut Peekable<impl Iterator<Item = Row>>,
+        (index, top): (usize, Row),
+        rows: &mut Peekable<impl Iterator<Item = (usize, Row)>>,
+        typings: &mut Typings,
     ) -> Result<Self, TypedError> {
         if let Some(value) = &top.value {
             return Ok(Self::of_value(value));
         }
-        let mut members = Vec::new();
-        while let Some(row) = rows.next_if(|row| row.depth > top.depth) {
+        let mut members = Members::default();
+        members.typing = typings.remove(&index);
+        while let Some((index, row)) = rows.next_if(|(_, row)| row.depth > top.depth) {
             let key = Text::new(marks::key_of(&row.label, &row.attributes));
-            members.push((key, Self::of_rows(row, rows)?));
+            members.push((key, Self::of_rows((index, row), rows, typings)?));
         }
         if Shape::of(&top.attributes) == Some(Shape::List) {
             return Ok(Self::List(

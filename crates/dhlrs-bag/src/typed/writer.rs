@@ -5,37 +5,42 @@ use serde::ser::{self, Serialize, Serializer};
 use smol_str::SmolStr;
 
 use super::{
-    TypedError, TypedErrorKind as Kind,
+    TypedError, TypedErrorKind as Kind, Typings,
     keys::{KeyWriter, label},
     scalars::{DecimalWriter, IntWriter},
 };
 use crate::{
     BRANCH_NODES_MAX, Branch, BranchErrorKind, Content, Decimal, LIST_ITEMS_MAX, Label, List, Row,
     Timestamp, Value,
+    document::{Form, TAGS_MAX, Typing},
     marks::{self, Shape},
     serde_impls::{DECIMAL, TIMESTAMP, VALUE},
 };
+
+/// The structs of the standard library whose fields are parts of one value.
+const WHOLE_STRUCTS: [&str; 4] = ["Duration", "SystemTime", "Range", "RangeInclusive"];
 
 /// Converts a value to rows: one for the value itself, then one for each descendant. See [`Rows::is_marked`].
 pub(super) fn rows<T: Serialize + ?Sized>(
     value: &T,
     is_marked: bool,
-) -> Result<Vec<Row>, TypedError> {
+) -> Result<(Vec<Row>, Typings), TypedError> {
     let mut rows = Rows {
         rows: vec![Row::value(0, Label::unchecked("top".into()), Value::Null)],
         above: Vec::new(),
         is_marked,
+        typings: Typings::new(),
     };
     let placed = value.serialize(RowWriter {
         rows: &mut rows,
         at: 0,
     });
     placed.map_err(|error| error.at(&rows.path()))?;
-    Ok(rows.rows)
+    Ok((rows.rows, rows.typings))
 }
 
 pub(super) fn content<T: Serialize + ?Sized>(value: &T) -> Result<Content, TypedError> {
-    let mut rows = rows(value, false)?.into_iter();
+    let mut rows = rows(value, false)?.0.into_iter();
     if let Some(value) = rows.next().and_then(|top| top.value) {
         return Ok(Content::Value(value));
     }
@@ -61,9 +66,25 @@ struct Rows {
     above: Vec<Label>,
     /// Whether attributes mark the sequences, and hold the keys that cannot be labels.
     is_marked: bool,
+    /// Empty unless `is_marked`.
+    typings: Typings,
 }
 
 impl Rows {
+    fn note_typing(&mut self, at: usize, note: impl FnOnce(&mut Typing)) {
+        if self.is_marked {
+            note(self.typings.entry(at).or_default());
+        }
+    }
+
+    fn note_struct(&mut self, at: usize, form: Form, name: &'static str, fields: usize) {
+        self.note_typing(at, |typing| {
+            typing.form = form;
+            typing.declaration.reserve_exact(fields + 1);
+            typing.declaration.push((name, ""));
+        });
+    }
+
     fn path(&self) -> Path<'static> {
         Path::from_labels(&self.above).unwrap_or_default()
     }
@@ -174,6 +195,7 @@ impl<'a> RowWriter<'a> {
             key: None,
             in_variant: false,
             may_fold: false,
+            may_flatten: false,
         })
     }
 
@@ -187,6 +209,8 @@ impl<'a> RowWriter<'a> {
     // Creates a bag whose only child is the variant. Subsequent content goes into that child.
     fn variant(self, variant: &'static str, may_fold: bool) -> Result<Children<'a>, TypedError> {
         self.rows.open(self.at);
+        self.rows
+            .note_typing(self.at, |typing| typing.form = Form::Variant);
         let at = self.rows.push(self.at, variant)?;
         self.rows.open(at);
         Ok(Children {
@@ -196,6 +220,7 @@ impl<'a> RowWriter<'a> {
             key: None,
             in_variant: true,
             may_fold,
+            may_flatten: false,
         })
     }
 }
@@ -315,6 +340,8 @@ impl<'a> Serializer for RowWriter<'a> {
             return value.serialize(self);
         }
         self.rows.open(self.at);
+        self.rows
+            .note_typing(self.at, |typing| typing.form = Form::Variant);
         self.rows.child(self.at, variant, value)
     }
 
@@ -340,11 +367,24 @@ impl<'a> Serializer for RowWriter<'a> {
         self.variant(variant, true)
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Children<'a>, TypedError> {
-        self.bag()
+    fn serialize_map(self, len: Option<usize>) -> Result<Children<'a>, TypedError> {
+        Ok(Children {
+            may_flatten: len.is_none(),
+            ..self.bag()?
+        })
     }
 
-    fn serialize_struct(self, _: &'static str, _: usize) -> Result<Children<'a>, TypedError> {
+    fn serialize_struct(
+        self,
+        name: &'static str,
+        fields: usize,
+    ) -> Result<Children<'a>, TypedError> {
+        let form = if WHOLE_STRUCTS.contains(&name) {
+            Form::Whole
+        } else {
+            Form::Struct
+        };
+        self.rows.note_struct(self.at, form, name, fields);
         self.bag()
     }
 
@@ -367,6 +407,8 @@ struct Children<'a> {
     key: Option<SmolStr>,
     in_variant: bool,
     may_fold: bool,
+    /// Whether the bag is a map of unknown length, as a struct with flattened fields is.
+    may_flatten: bool,
 }
 
 impl Children<'_> {
@@ -376,8 +418,30 @@ impl Children<'_> {
         self.rows.child(self.at, &label, value)
     }
 
-    fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<(), TypedError> {
-        self.rows.child(self.at, name, value)
+    fn field<T: Serialize + ?Sized>(
+        &mut self,
+        name: &'static str,
+        value: &T,
+    ) -> Result<(), TypedError> {
+        if let Some(typing) = self.rows.typings.get_mut(&self.at) {
+            typing.declaration.push((name, std::any::type_name::<T>()));
+        }
+        self.member(name, value)
+    }
+
+    fn member<T: Serialize + ?Sized>(&mut self, key: &str, value: &T) -> Result<(), TypedError> {
+        // Serde has no call for the tag of an enum, and passes it as the first member. No declared field has these types.
+        let type_name = std::any::type_name::<T>();
+        let is_tag = type_name == "str" || type_name.ends_with("::AdjacentlyTaggedEnumVariant");
+        if is_tag && (self.next == 0 || self.may_flatten) {
+            self.rows.note_typing(self.at, |typing| {
+                typing
+                    .tags
+                    .extend((typing.tags.len() < TAGS_MAX).then(|| key.into()));
+            });
+        }
+        self.next += 1;
+        self.rows.child(self.at, key, value)
     }
 
     fn close(self) -> Result<(), TypedError> {
@@ -429,6 +493,14 @@ macro_rules! structs {
                 self.field(name, value)
             }
 
+            fn skip_field(&mut self, name: &'static str) -> Result<(), TypedError> {
+                if let Some(typing) = self.rows.typings.get_mut(&self.at) {
+                    typing.declaration.push((name, ""));
+                    typing.skipped.push(name.into());
+                }
+                Ok(())
+            }
+
             fn end(self) -> Result<(), TypedError> {
                 self.close()
             }
@@ -455,7 +527,7 @@ impl ser::SerializeMap for Children<'_> {
                     let mark = marks::attribute(marks::SHAPE, Shape::Object.name());
                     map.attributes.merge(&mark);
                 }
-                self.rows.child(self.at, &label, value)
+                self.member(&label, value)
             }
             None => Err(ser::Error::custom(
                 "a map value was serialized before its key",

@@ -178,7 +178,7 @@ impl View<'_> {
                 &text.unwrap_or_else(|| cell_text(&value, commas)),
             ));
         }
-        Document::Object(cells)
+        Document::Object(cells.into())
     }
 }
 

@@ -1,8 +1,10 @@
 //! Settles the conflicts of records that were removed during a concurrent edit.
 
-use dhlrs_bag::{GuardedEdit, Precondition};
+use dhlrs_bag::document::Action;
+use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_document::check_edit;
 use dhlrs_path::Path;
+use dhlrs_reducer::ConflictKind;
 use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind};
 
 use crate::FoundConflict;
@@ -44,11 +46,17 @@ impl Settlement {
             "`{path}` exists, because it was written again or only partly removed: move or remove it first, or \
              dismiss the conflict"
         );
-        settlement.require(
-            path,
-            Precondition::Missing,
-            Refusal::new(RefusalKind::Exists, message),
-        );
+        if newest.is_some_and(|conflict| conflict.kind == ConflictKind::Replaced) {
+            settlement
+                .edits
+                .push(Edit::document(path.clone(), Action::Whole).into());
+        } else {
+            settlement.require(
+                path,
+                Precondition::Missing,
+                Refusal::new(RefusalKind::Exists, message),
+            );
+        }
         settlement.edits.push(record.to_edit(path.clone()).into());
         settlement.note = record.has_losers.then(|| {
             let message =

@@ -15,6 +15,8 @@ use dhlrs_path::Path;
 
 use crate::edits::op_bytes::op_bytes;
 use crate::edits::values::{Sharing, WrittenShares, path_below};
+use crate::edits::whole_values::parts;
+use crate::tree::rivals::WHOLE_INCARNATIONS;
 use crate::tree::shares::possible_holder;
 use crate::view::displaced_labels::looks_displaced;
 use crate::{IntentError, Reducer, Replacements};
@@ -63,6 +65,8 @@ pub struct Attempt<'a> {
     pub(crate) confirmed_places: Vec<TreeOp>,
     /// Whether records are removed whole.
     pub(crate) removes_whole: bool,
+    /// The paths whose new content is written whole.
+    pub(crate) whole: BTreeSet<Path<'static>>,
     /// Whether the edits write unchanged values too.
     pub(crate) confirms: bool,
     /// Whether replacing a bag writes only the diff between its old and new content.
@@ -158,6 +162,7 @@ impl Reducer {
             confirmed_bags: Vec::new(),
             confirmed_places: Vec::new(),
             removes_whole: false,
+            whole: BTreeSet::new(),
             confirms: false,
             writes_differences: false,
             sharing: Sharing::default(),
@@ -452,7 +457,13 @@ impl<'a> Attempt<'a> {
                     return Err(self.no_resolvers(*parent));
                 }
                 let key = key.map_or_else(|| self.place(*parent, *after, None), Ok)?;
-                let node = self.free_slot((*parent, &self.home(*parent)?), label)?;
+                let path = path_below(&self.bound_path(*parent), label);
+                let bag = (*parent, &self.home(*parent)?);
+                let node = if self.is_whole(&path) {
+                    self.whole_slot(bag, label, parts(content))?
+                } else {
+                    self.free_slot(bag, label)?
+                };
                 self.note_made(*id, &node, &key);
                 let create = TreeOp::Create {
                     node: node.clone(),
@@ -465,7 +476,6 @@ impl<'a> Attempt<'a> {
                 self.push(create)?;
                 // Attributes come before the content, so that `part` finds all ops of a bag node in a row.
                 self.write_attributes(&node, &Attributes::new(), attributes.iter())?;
-                let path = path_below(&self.bound_path(*parent), label);
                 self.hold((*id, &node), &path, content)
             }
             Op::Write {
@@ -491,6 +501,7 @@ impl<'a> Attempt<'a> {
             }
             Op::Remove { id } => {
                 self.keep_bag_of(*id)?;
+                self.remove_rivals(*id)?;
                 self.remove(*id)
             }
             Op::Move {
@@ -557,17 +568,31 @@ impl<'a> Attempt<'a> {
     /// identified by its id in the working copy and its own `HomePath`.
     pub(crate) fn free_slot(
         &self,
-        (parent, bag): (NodeId, &HomePath),
+        bag: (NodeId, &HomePath),
         label: &Label,
     ) -> Result<HomePath, IntentError> {
+        self.free_slot_from(bag, label, 0)
+    }
+
+    /// Like [`Attempt::free_slot`], with an incarnation of at least `lowest`.
+    pub(crate) fn free_slot_from(
+        &self,
+        (parent, bag): (NodeId, &HomePath),
+        label: &Label,
+        lowest: u32,
+    ) -> Result<HomePath, IntentError> {
         self.check_label(parent, label)?;
-        let slot = |incarnation| {
-            bag.child(label.clone(), incarnation)
+        let slot = |offset| {
+            bag.child(label.clone(), lowest.saturating_add(offset))
                 .map_err(|_| IntentError::too_deep(self.path(parent)))
         };
-        let is_free = |slot: &HomePath| {
-            self.stands(slot)
-                .is_none_or(|(at, name)| at == bag.id() && name == *label && !self.is_retired(slot))
+        // A replacement must not inherit the events of an earlier one.
+        let may_reuse = !WHOLE_INCARNATIONS.contains(&lowest);
+        let is_free = |slot: &HomePath| match self.stands(slot) {
+            Some((at, name)) => {
+                may_reuse && at == bag.id() && name == *label && !self.is_retired(slot)
+            }
+            None => may_reuse || !self.is_retired(slot),
         };
         let first = slot(0)?;
         if is_free(&first) {
@@ -625,6 +650,7 @@ impl<'a> Attempt<'a> {
                 order,
             })?;
         } else {
+            self.remove_rivals(id)?;
             let home_id = node.id();
             let name = self.stands_with(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());
@@ -649,6 +675,7 @@ impl<'a> Attempt<'a> {
             return Ok(());
         }
         self.check_label(id, label)?;
+        self.remove_rivals(id)?;
         // A bag node that lost a label conflict may already have this label. The Rename then renews the node's claim to
         // the label.
         let bag = (self.stands_with(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
@@ -669,6 +696,11 @@ impl<'a> Attempt<'a> {
             .get(&home_id)
             .or(self.noted.stands.get(&home_id));
         noted.cloned().or_else(|| self.reducer.stands(home))
+    }
+
+    /// Whether this attempt has moved or renamed the bag node with this creation path.
+    pub(crate) fn has_left(&self, home: NodeId) -> bool {
+        self.fresh.stands.contains_key(&home) || self.noted.stands.contains_key(&home)
     }
 
     /// Returns the current parent bag and label of a bag node, or `None` for the tree's root.

@@ -23,7 +23,7 @@ impl Attempt<'_> {
 
     /// Inserts the rows of a branch into an empty bag, identified by its id in the working copy and its creation path.
     /// The rows get the ids after `before`.
-    fn grow(
+    pub(crate) fn grow(
         &mut self,
         (bag, home): (NodeId, &HomePath),
         path: &BoundPath,
@@ -34,7 +34,7 @@ impl Attempt<'_> {
         let mut open: SmallVec<[_; 2]> =
             smallvec![(bag, home.clone(), path.clone(), None::<OrderKey>)];
         let mut id = before;
-        for row in branch.rows() {
+        for (index, row) in branch.rows().iter().enumerate() {
             open.truncate(usize::from(row.depth) + 1);
             id = following(id);
             let Some((parent, home, path, last)) = open.last_mut() else {
@@ -46,7 +46,21 @@ impl Attempt<'_> {
             if row.resolver.is_some() {
                 return Err(self.no_resolvers(bag));
             }
-            let node = self.free_slot((*parent, home), &row.label)?;
+            let path = path_below(path, &row.label);
+            let node = if self.is_whole(&path) {
+                let later = &branch.rows()[index + 1..];
+                let below = later
+                    .iter()
+                    .take_while(|below| below.depth > row.depth)
+                    .count();
+                self.whole_slot(
+                    (*parent, home),
+                    &row.label,
+                    (row.value.as_ref(), &later[..below]),
+                )?
+            } else {
+                self.free_slot((*parent, home), &row.label)?
+            };
             if !self.is_last || row.value.is_none() {
                 self.note_made(id, &node, &key);
             }
@@ -54,7 +68,6 @@ impl Attempt<'_> {
                 node: node.clone(),
                 order: key,
             })?;
-            let path = path_below(path, &row.label);
             if let Some(value) = &row.value {
                 self.write_new_value((id, &node), &path, value)?;
             }
@@ -73,7 +86,11 @@ impl Attempt<'_> {
         first: NodeId,
         autocreated: bool,
     ) -> Result<(), IntentError> {
+        if !autocreated && self.replace(id, content, first)? {
+            return Ok(());
+        }
         let node = self.home(id)?;
+        let hides_items = self.reducer.head.tree.rivals.shadowing.contains(&node.id());
         let (is_bag, is_empty, is_null) = match self.bag.node_by_id(id) {
             Some(forked) => {
                 let value = forked.stored_value();
@@ -84,7 +101,7 @@ impl Attempt<'_> {
         };
         match content {
             Content::Value(value) => {
-                let clears = is_bag && !is_empty;
+                let clears = is_bag && !is_empty || hides_items;
                 if clears {
                     self.remove_records_in(id)?;
                     self.clear(id)?;
@@ -92,6 +109,9 @@ impl Attempt<'_> {
                 self.write_value((id, &node), value, clears)
             }
             Content::Branch(branch) if autocreated && branch.is_empty() => {
+                if hides_items {
+                    self.clear(id)?;
+                }
                 self.nulls.push(id);
                 self.fresh.hidden_nulls.insert(id);
                 match is_null {
@@ -105,6 +125,7 @@ impl Attempt<'_> {
                     self.note_cleared_for_branch(id);
                 }
                 self.clear(id)?;
+                self.note_opened((id, &node), branch)?;
                 self.grow((id, &node), &self.bound_path(id), branch, preceding(first))
             }
         }
@@ -244,6 +265,6 @@ fn following(id: NodeId) -> NodeId {
     NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
 }
 
-fn preceding(id: NodeId) -> NodeId {
+pub(crate) fn preceding(id: NodeId) -> NodeId {
     NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_sub(1)).to_be_bytes())
 }

@@ -115,7 +115,8 @@ impl Attempt<'_> {
         // Each new bag node needs an event, so a branch that exceeds the event limit of a transaction is not even
         // loaded.
         let may_fit = || branch.len() as u64 <= bag.nodes() + TRANSACTION_EVENTS_MAX as u64;
-        (self.writes_differences && has_both && may_fit()).then_some(*id)
+        let is_whole = self.removes_whole && self.is_whole(&self.bound_path(*id));
+        (self.writes_differences && has_both && !is_whole && may_fit()).then_some(*id)
     }
 
     fn write_difference(
@@ -163,7 +164,9 @@ impl Attempt<'_> {
         // Write no Null if a previous edit has already cleared the value. The Null's only effect would be to appear if
         // the children were moved away.
         let clears = |op: &TreeOp| matches!(op, TreeOp::Clear { node, .. } if node.id() == id);
-        if self.written_value(id).is_none_or(|value| value.is_null()) || self.ops.iter().any(clears)
+        if self.is_made(id)
+            || self.written_value(id).is_none_or(|value| value.is_null())
+            || self.ops.iter().any(clears)
         {
             return Some(());
         }

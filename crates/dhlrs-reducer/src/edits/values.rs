@@ -43,7 +43,8 @@ impl Default for Sharing {
 /// The shares of the bag nodes that an attempt has written or cleared, keyed by their ids in the working copy.
 pub(crate) type WrittenShares = BTreeMap<NodeId, Shares>;
 
-/// The path of a bag node in the fork. `None`: the store has no policy bindings, so the path does not matter.
+/// The path of a bag node in the fork. `None`: the store has no policy bindings and no value is written whole, so the
+/// path does not matter.
 pub(crate) type BoundPath = Option<Path<'static>>;
 
 pub(crate) fn path_below(bag: &BoundPath, label: &Label) -> BoundPath {
@@ -103,7 +104,12 @@ impl Attempt<'_> {
     }
 
     pub(crate) fn bound_path(&self, id: NodeId) -> BoundPath {
-        (!self.sharing.bindings.is_empty()).then(|| self.path(id))
+        (!self.sharing.bindings.is_empty() || !self.whole.is_empty()).then(|| self.path(id))
+    }
+
+    pub(crate) fn has_policy(&self, path: &BoundPath) -> bool {
+        path.as_ref()
+            .is_some_and(|path| self.sharing.bindings.policy_at(path).is_some())
     }
 
     /// Writes the value of a bag node that is made by the current edit.
@@ -146,9 +152,7 @@ impl Attempt<'_> {
             && !value.is_null()
             && let Some(amount) = &self.sharing.adding
             && let Some(running) = self.reducer.merged.running(node.id())
-            && path
-                .as_ref()
-                .is_none_or(|path| self.sharing.bindings.policy_at(path).is_none())
+            && !self.has_policy(&path)
         {
             let write = running.add(amount, &mut self.sharing.writer);
             return self.write_share((id, node), &path, &write);

@@ -28,20 +28,26 @@ impl Reducer {
         let labels = top.to_labels();
         let top = labels.as_ref().unwrap_or(top);
         let mut conflicts = Vec::new();
-        for (path, open) in self.open_at(|path| path.starts_with(top) || top.starts_with(path)) {
-            let Some(entry) = open.entry(&self.head, self.policies()) else {
-                continue;
-            };
+        let is_near = |path: &Path<'_>| path.starts_with(top) || top.starts_with(path);
+        let replaced = self
+            .replaced_at(is_near)
+            .into_iter()
+            .map(|(path, entry)| (path, Arc::new(entry)));
+        let removed = self.open_at(is_near).into_iter();
+        let removed = removed
+            .filter_map(|(path, open)| Some((path, open.entry(&self.head, self.policies())?)));
+        for (path, entry) in replaced.chain(removed) {
             if path.starts_with(top) {
                 let values = entry
                     .values
                     .iter()
                     .map(|(rank, value)| sibling(rank, value));
+                let kind = self.kind_at(&path);
                 conflicts.push((
                     path,
                     NodeConflict {
                         record: Some(entry.record.clone()),
-                        ..NodeConflict::new(ConflictKind::Removed, values.collect())
+                        ..NodeConflict::new(kind, values.collect())
                     },
                 ));
                 continue;
@@ -68,7 +74,9 @@ impl Reducer {
     /// Whether there may be an overruled edit. O(1).
     #[must_use]
     pub fn may_have_overruled(&self) -> bool {
-        !self.head.tree.overruled.is_empty() || self.head.kept.records.iter().next().is_some()
+        !self.head.tree.overruled.is_empty()
+            || self.head.tree.rivals.hide_any()
+            || self.head.kept.records.iter().next().is_some()
     }
 
     /// Returns the ops that close the newest conflict at a path, or with `is_all` those at and below the path.
@@ -83,7 +91,7 @@ impl Reducer {
         let ops = chosen
             .iter()
             .flat_map(|(_, open)| Marker::Settled.ops(&self.head.tree, open.home, &open.editors));
-        ops.collect()
+        ops.chain(self.dismissing_ops(top, is_all)).collect()
     }
 
     /// Returns the ops from which an author learns of its overruled edits if it begins at a compaction point.

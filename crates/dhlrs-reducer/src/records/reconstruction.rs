@@ -12,6 +12,7 @@ use crate::records::overruled::{Overruled, RemovedRecord};
 use crate::records::removal::Removal;
 use crate::tree::cells::is_original;
 use crate::tree::node::Node;
+use crate::tree::rivals::is_opened;
 use crate::tree::shares::{share_label, sibling};
 
 pub(super) struct Rebuilder<'a> {
@@ -130,6 +131,7 @@ impl<'a> Rebuilder<'a> {
         for (cell, _) in node.cells.attributes() {
             if let (Cell::Attribute(name), Some((_, value))) = (cell, self.winner(node, cell))
                 && !value.is_null()
+                && !is_opened(cell)
             {
                 row.attributes.insert(name.clone(), value);
             }

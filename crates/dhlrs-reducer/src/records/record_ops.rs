@@ -167,7 +167,7 @@ impl Attempt<'_> {
             && marks::is_first_label(node.label())
     }
 
-    fn is_record(&self, node: BagNode<'_>) -> bool {
+    pub(crate) fn is_record(&self, node: BagNode<'_>) -> bool {
         if self.is_converted_item(node) {
             return true;
         }
@@ -206,7 +206,7 @@ impl Tree {
         if bag.home.is_root() || is_list(bag) {
             return !bag.home.is_root();
         }
-        // A field that is often removed leaves many dead children.
+        // A field that is often removed or replaced leaves many dead children.
         let shown = self.children(bag.home.id());
         let shown = shown.filter_map(|id| self.nodes.get(&id));
         let dead = self.nodes.children(bag).take_while(|_| !bag.is_alive());

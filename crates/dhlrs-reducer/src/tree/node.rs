@@ -105,6 +105,8 @@ pub(crate) struct Inside {
     pub(crate) labels: BTreeMap<Label, Claims>,
     /// The bag node's scalar, if it is hidden because the node also has children.
     pub(crate) hidden: Option<Value>,
+    /// Whether the bag node's list of scalars hid the children at the last `look`.
+    pub(crate) is_shadowing: bool,
     /// The living children that were shares at the last `look`. `None`: there were none.
     pub(crate) shares: Option<Arc<BTreeMap<NodeId, ShareLabel>>>,
 }
@@ -275,7 +277,10 @@ impl Node {
             && !self.has_rare_events()
             && self.cells.iter().all(|(_, writes)| writes.len() == 1)
             && self.inside().is_none_or(|inside| {
-                inside.labels.is_empty() && inside.hidden.is_none() && inside.shares.is_none()
+                inside.labels.is_empty()
+                    && inside.hidden.is_none()
+                    && inside.shares.is_none()
+                    && !inside.is_shadowing
             })
     }
 

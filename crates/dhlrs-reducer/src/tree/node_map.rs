@@ -315,7 +315,10 @@ impl NodeMap {
     }
 
     /// All children of a bag, dead or alive. Their order differs between replicas, and after a restart.
-    pub(crate) fn children<'a>(&'a self, bag: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
+    pub(crate) fn children<'a>(
+        &'a self,
+        bag: &Node,
+    ) -> impl Iterator<Item = &'a Node> + Clone + use<'a> {
         let linked = |link: Link| self.pages.get(link.0);
         let first = bag.inside().and_then(|inside| linked(inside.first));
         std::iter::successors(first, move |child| linked(child.siblings.next))

@@ -43,9 +43,10 @@ impl Node {
         self.inside()?.shares.as_deref()
     }
 
-    /// Whether the bag node has living children that are not shares.
+    /// Whether the bag node has living children that are not shares, and does not hide them.
     pub(crate) fn has_children(&self) -> bool {
         self.living_children > 0
+            && !self.is_shadowing()
             && self.living_children as usize > self.shares().map_or(0, BTreeMap::len)
     }
 }

@@ -220,7 +220,8 @@ impl<'a> Showing<'a> {
             .filter(shows)
             .collect();
         let mut replaced = self.replaced();
-        replaced.extend(&named);
+        let predecessors = self.adopt_successors();
+        replaced.extend(named.iter().chain(predecessors.keys()));
         let late = self.remove_gone(&replaced);
         self.move_who_stays();
         let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
@@ -233,6 +234,8 @@ impl<'a> Showing<'a> {
                 self.replace(id);
             }
         }
+        self.covered.extend(predecessors.keys());
+        self.report_successors(predecessors);
         // These bag nodes disappear with the old content, unless the new content exceeds the limits of a `Branch`.
         for id in inside {
             if self.bag.node_by_id(id).is_some() {
@@ -370,7 +373,7 @@ impl<'a> Showing<'a> {
     }
 
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
-    fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
+    pub(crate) fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
         let tree = &self.reducer.head.tree;
         let mut open = SmallVec::<[(u16, u32); FEW]>::new();
         if let Some(inside) = tree.nodes.get(&bag).and_then(|bag| bag.inside()) {

@@ -9,6 +9,7 @@ use dhlrs_policy::Sibling;
 use crate::log::rank::Rank;
 use crate::tree::cells::is_original;
 use crate::tree::node::Node;
+use crate::tree::rivals::OPENED;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::tree::{Covering, last_stamp};
@@ -28,10 +29,13 @@ pub enum ConflictKind {
     Removed,
     /// Another replica has given the `id` of this item to an earlier item of the list.
     Duplicate,
+    /// A value was replaced whole, beside another write of it or an edit inside it. The conflict has the losing value as its
+    /// record.
+    Replaced,
 }
 
 impl ConflictKind {
-    /// The name of the kind: `concurrent`, `hidden`, `label`, `removed` or `duplicate`.
+    /// The name of the kind: `concurrent`, `hidden`, `label`, `removed`, `duplicate` or `replaced`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -40,6 +44,7 @@ impl ConflictKind {
             Self::Label => "label",
             Self::Removed => "removed",
             Self::Duplicate => "duplicate",
+            Self::Replaced => "replaced",
         }
     }
 
@@ -52,6 +57,7 @@ impl ConflictKind {
             Self::Label,
             Self::Removed,
             Self::Duplicate,
+            Self::Replaced,
         ];
         all.into_iter().find(|kind| kind.name() == name)
     }
@@ -72,7 +78,7 @@ pub struct NodeConflict {
     /// For a conflict on the attribute `blob`, the attributes `blob`, `size`, `mime` and `file` of each conflicting
     /// attachment. Empty for other conflicts.
     pub files: Vec<Attributes>,
-    /// The record that was removed whole. `None`: the bag node is visible.
+    /// The record that was removed whole, or the value that has lost to a replacement. `None`: the conflict is in the tree.
     pub record: Option<RemovedRecord>,
 }
 
@@ -399,7 +405,7 @@ impl World {
 
 /// Whether a person has to choose between the values of a cell. The attributes that mark a bag as a list are not data.
 pub(crate) fn is_data(cell: &Cell) -> bool {
-    !matches!(cell, Cell::Attribute(name) if [marks::POSITION, marks::NUMBERS].contains(&name.as_str()))
+    !matches!(cell, Cell::Attribute(name) if [marks::POSITION, marks::NUMBERS, OPENED].contains(&name.as_str()))
 }
 
 pub(crate) fn differ(writes: &[(Rank, Value)]) -> bool {

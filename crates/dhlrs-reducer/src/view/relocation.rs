@@ -41,7 +41,8 @@ impl Showing<'_> {
             let Some(old) = old.as_ref().filter(|_| now.is_none()) else {
                 continue;
             };
-            if !gone(&old.parent) {
+            // A replaced bag node has the id of its successor by now.
+            if !gone(&old.parent) && self.bag.node_by_id(*id).is_some() {
                 tops.push(*id);
             }
         }

@@ -16,6 +16,8 @@ const STEPS: usize = 90;
 const HISTORIES: u64 = 40;
 /// Of either kind; together 10,000.
 const HISTORIES_OF_MANY: u64 = 5_000;
+/// The first seed whose authors replace values whole.
+const REPLACING: u64 = 1 << 32;
 
 fn seeds() -> std::ops::Range<u64> {
     #[expect(
@@ -62,6 +64,22 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
             "{what}: conflicts"
         );
     }
+    let hidden_values = |reducer: &Reducer| {
+        let conflicts = reducer.overruled_near(&Path::ROOT).into_iter();
+        let replaced = conflicts.filter(|(_, conflict)| conflict.kind == ConflictKind::Replaced);
+        Vec::from_iter(replaced.map(|(path, _)| path))
+    };
+    // Overruled edits have laws of their own.
+    if [&replica.reducer, &replica.twin]
+        .iter()
+        .all(|own| own.overruled_marker_ops().is_empty())
+    {
+        assert_eq!(
+            hidden_values(&replica.reducer),
+            hidden_values(&replica.twin),
+            "{what}: replaced values"
+        );
+    }
     let shows = outcome.shows.as_held();
     assert_eq!(naive::held_by(&replica.bag), shows, "{what}: the bag");
     replica.reducer.index_conflicts(&replica.bag);
@@ -86,6 +104,7 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
 
 pub(crate) fn run(seed: u64, is_rooted: bool, plant: fn(Reducer) -> Reducer) {
     let mut sim = Sim::new(seed, is_rooted, plant);
+    sim.replaces = seed >= REPLACING;
     let mut checkpoints: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
     for step in 0..STEPS {
         sim.step();
@@ -164,6 +183,18 @@ fn of_stores_without_a_root() {
 #[test]
 fn of_stores_with_a_root() {
     seeds().for_each(|seed| run(seed, true, |reducer| reducer));
+}
+
+#[test]
+fn of_stores_with_replacements() {
+    seeds().for_each(|seed| run(REPLACING + seed, seed % 2 == 0, |reducer| reducer));
+}
+
+#[test]
+#[ignore = "takes minutes without optimisation; `cargo xtask test --only random` runs it"]
+fn many_of_stores_with_replacements() {
+    (HISTORIES..HISTORIES + HISTORIES_OF_MANY)
+        .for_each(|seed| run(REPLACING + seed, seed % 2 == 0, |reducer| reducer));
 }
 
 #[test]

@@ -55,6 +55,7 @@ impl Guards<'_> {
             Extra::Confirm
             | Extra::Literal
             | Extra::Untyped
+            | Extra::Whole(_)
             | Extra::Add { .. }
             | Extra::Expire { .. }
             | Extra::Locked(_) | Extra::Settle { .. }

@@ -158,6 +158,10 @@ fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
         stamp: given.stamp,
         cause: given.cause.clone(),
         emitted: given.emitted.clone(),
-        extras: options.chain(read).chain(adds).collect(),
+        extras: options
+            .chain(read)
+            .chain(adds)
+            .chain(plan.whole.into_iter().map(Extra::Whole))
+            .collect(),
     }
 }

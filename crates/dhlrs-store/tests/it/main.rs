@@ -63,6 +63,7 @@ mod read_again;
 mod reads;
 mod records;
 mod released_answers;
+mod replaced_values;
 mod replica_images;
 mod replicas;
 mod resolvers;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Bag, Label, Name, Value};
+use dhlrs_bag::{Bag, Label, List, Name, Value};
 use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp};
 use dhlrs_feed::{
-    Capability, Cell, CloseReason, ControlRecord, FeedEnd, FeedId, HomePath, OnConcurrentWrite,
-    Operations, OrderKey, Payload, TreeOp,
+    Capability, Cell, CloseReason, ControlRecord, FeedEnd, FeedId, HomePath, HomeStep,
+    OnConcurrentWrite, Operations, OrderKey, Payload, TreeOp,
 };
 use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
@@ -25,6 +25,8 @@ pub(crate) struct Sim {
     is_rooted: bool,
     values: i64,
     moves_more: bool,
+    /// Whether authors also replace values whole, and convert lists of scalars.
+    pub(crate) replaces: bool,
     plant: fn(Reducer) -> Reducer,
 }
 
@@ -44,6 +46,7 @@ impl Sim {
             is_rooted,
             values: 0,
             moves_more,
+            replaces: false,
             plant,
         };
         if is_rooted {
@@ -386,6 +389,9 @@ impl Sim {
         };
         let node = self.node(n);
         let order = self.order();
+        if self.replaces && self.random.one_in(2) {
+            return self.replacing_ops(node, order, unseen);
+        }
         let kind = match self.moves_more && self.random.one_in(3) {
             true => 8,
             false => self.random.below(17),
@@ -431,6 +437,60 @@ impl Sim {
                 };
                 vec![clear, TreeOp::Create { node, order }, write]
             }
+        }
+    }
+
+    fn replacing_ops(
+        &mut self,
+        old: HomePath,
+        order: OrderKey,
+        unseen: OnConcurrentWrite,
+    ) -> Vec<TreeOp> {
+        let list = |items: &[i64]| {
+            Value::List(List::new(items.iter().map(|item| Value::Int(*item)).collect()).unwrap())
+        };
+        let write = |cell, value| TreeOp::Write {
+            node: old.clone(),
+            cell,
+            value,
+        };
+        self.values += 1;
+        match (self.random.below(6), old.home()) {
+            (0, _) => vec![write(Cell::Scalar, list(&[self.values]))],
+            (1, _) => {
+                let converted =
+                    Stamp::new(self.now_ms - self.random.below(9_000) as u64, 0).unwrap();
+                let attribute = |name| Cell::Attribute(Name::new(name).unwrap());
+                let item = old.child(self.label(), 0).unwrap();
+                vec![
+                    TreeOp::Clear {
+                        node: old.clone(),
+                        unseen: OnConcurrentWrite::Keep,
+                    },
+                    write(
+                        attribute("_opened"),
+                        list(&[converted.to_bits() as i64, -1]),
+                    ),
+                    write(attribute("_json"), "list".into()),
+                    self.scalar(item),
+                ]
+            }
+            (kind, Some((bag, HomeStep::Labelled { label, .. }))) => {
+                let node = bag
+                    .child(label.clone(), (1 << 31) + self.random.below(4) as u32)
+                    .unwrap();
+                let written = if kind == 2 {
+                    node.clone()
+                } else {
+                    node.child(self.label(), 0).unwrap()
+                };
+                vec![
+                    TreeOp::Remove { node: old, unseen },
+                    TreeOp::Create { node, order },
+                    self.scalar(written),
+                ]
+            }
+            _ => vec![self.scalar(old)],
         }
     }
 

@@ -170,12 +170,26 @@ impl<'a> Fold<'a> {
                 .copied()
                 .filter(|child| self.parent(*child) == Some(id))
                 .collect();
+            if nodes.get(&id).is_some_and(|facts| facts.has_later_list) {
+                children.clear();
+            }
+            let all = children.clone();
+            children.retain(|child| {
+                let rivals = all
+                    .iter()
+                    .filter(|other| nodes[*other].label == nodes[child].label);
+                !rivals.clone().any(|rival| nodes[rival].is_replacement)
+                    || rivals.max_by_key(|rival| (nodes[*rival].bid, **rival)) == Some(child)
+            });
             let depth = row.as_ref().map_or(0, |row: &Row| row.depth + 1);
             if let Some(mut row) = row {
                 let scalar = nodes[&id].scalar.clone();
                 match children.is_empty() {
                     true => row.value = scalar,
                     false => row.hidden = scalar.filter(|value| !value.is_null()),
+                }
+                if row.attributes.remove("_opened").is_some() && row.value.is_some() {
+                    row.attributes.remove("_json");
                 }
                 rows.push(row);
             }
@@ -260,9 +274,11 @@ impl<'a> Fold<'a> {
             .filter_map(|event| written(&event.op))
             .map(|(cell, _)| cell.clone())
             .collect();
+        let mut scalar_rank = None;
         for cell in names {
             let writes = live(&|op| written(op).is_some_and(|(own, _)| *own == cell));
             if let Some(last) = writes.iter().max_by_key(|event| rank(event)) {
+                scalar_rank = scalar_rank.or((cell == Cell::Scalar).then(|| rank(last)));
                 cells.insert(cell, written(&last.op).unwrap().1.clone());
             }
         }
@@ -279,8 +295,26 @@ impl<'a> Fold<'a> {
                 None => String::new(),
             },
         };
+        let lives = !assertions.is_empty() || !cells.is_empty();
+        let is_whole = matches!(
+            self.homes[&id].home(),
+            Some((bag, HomeStep::Labelled { incarnation: 0x8000_0000..0xffff_fffe, .. })) if self.parent(id) == Some(bag.id())
+        );
+        // No history converts a list whose hash is that of a later one.
+        let opened = cells.get(&Cell::Attribute(Name::new("_opened").unwrap()));
+        let converted = opened.and_then(|opened| opened.as_list()?[0].as_int());
         Facts {
-            lives: !assertions.is_empty() || !cells.is_empty(),
+            lives,
+            is_replacement: is_whole && lives && last_rename.is_none(),
+            bid: assertions
+                .iter()
+                .chain(&renames)
+                .map(|event| rank(event))
+                .chain(scalar_rank)
+                .max(),
+            has_later_list: matches!(cells.get(&Cell::Scalar), Some(Value::List(_)))
+                && converted
+                    .is_some_and(|converted| scalar_rank.unwrap().0.to_bits() > converted as u64),
             claim: assertions
                 .iter()
                 .chain(&renames)
@@ -302,6 +336,10 @@ impl<'a> Fold<'a> {
 
 struct Facts {
     lives: bool,
+    is_replacement: bool,
+    /// The latest event with which the bag node competes against a replacement.
+    bid: Option<Rank>,
+    has_later_list: bool,
     claim: Option<Stamp>,
     label: String,
     orders: Vec<(Rank, NodeId, OrderKey)>,

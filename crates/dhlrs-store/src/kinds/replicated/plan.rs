@@ -110,6 +110,7 @@ impl Planner<'_> {
             confirms: self.intent.extras.contains(&Extra::Confirm),
             local: Vec::new(),
         };
+        trial.attempt.write_whole(Extra::whole_paths(edits.extras));
         if *continues_shares {
             trial.attempt = trial.attempt.continuing_shares(replica.feed_of_shares());
         }
