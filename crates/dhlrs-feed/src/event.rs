@@ -5,6 +5,7 @@ pub(crate) mod feed_id;
 pub(crate) mod home_path;
 pub(crate) mod id_map;
 pub(crate) mod order_key;
+pub(crate) mod record_fields;
 pub(crate) mod store_id;
 pub(crate) mod tree_op;
 
@@ -72,6 +73,14 @@ impl Event {
             dhlrs_codec::decode(bytes, EVENT_BYTES_MAX).map_err(EventError::decode)?;
         event.check()?;
         Ok(event)
+    }
+
+    /// Returns the timestamp under which a history lists the first of the event's [parts](TreeOp::parts). The parts have
+    /// consecutive timestamps, and the last has that of the event.
+    #[must_use]
+    pub fn first_stamp(&self) -> Stamp {
+        let earlier = self.payload.part_count() as u64 - 1;
+        Stamp::from_bits(self.stamp.to_bits().saturating_sub(earlier))
     }
 
     pub(crate) fn check(&self) -> Result<(), EventError> {
@@ -166,6 +175,17 @@ pub enum Payload {
         )]
         bytes: Vec<u8>,
     },
+}
+
+impl Payload {
+    /// The number of [parts](TreeOp::parts); 1 if the payload is no tree operation.
+    #[must_use]
+    pub fn part_count(&self) -> usize {
+        match self {
+            Self::Tree(op) => op.part_count(),
+            _ => 1,
+        }
+    }
 }
 
 mod kind {

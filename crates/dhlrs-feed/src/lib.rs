@@ -57,6 +57,7 @@ pub use event::error::{EventError, EventErrorKind, HomePathError, OrderKeyError}
 pub use event::feed_id::{Epoch, FeedId};
 pub use event::home_path::{HomePath, HomeStep};
 pub use event::order_key::{ORDER_KEY_BYTES_MAX, OrderKey};
+pub use event::record_fields::{RECORD_FIELDS_MAX, RecordField, RecordFields};
 pub use event::store_id::StoreId;
 pub use event::tree_op::{Cell, OnConcurrentWrite, TreeOp};
 pub use event::{

@@ -59,6 +59,7 @@ impl Reducer {
         };
         match op {
             TreeOp::Create { .. } => true,
+            TreeOp::Record { .. } => op.parts().all(|part| self.has_result_of(&part)),
             TreeOp::Write { cell, value, .. } => {
                 let writes = self.head.concurrent_writes(node.home.id(), cell);
                 let is_unset = writes.is_empty() && value.is_null() && *cell != Cell::Scalar;

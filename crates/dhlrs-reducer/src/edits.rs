@@ -4,6 +4,7 @@ pub(crate) mod attempt;
 pub(crate) mod confirmations;
 pub(crate) mod contents;
 pub(crate) mod dependencies;
+mod new_bags;
 pub(crate) mod op_bytes;
 pub(crate) mod positions;
 pub(crate) mod replacements;

@@ -11,7 +11,7 @@ use dhlrs_feed::{ControlRecord, EventDot, FeedId, PackedEvents, PackedRun};
 use dhlrs_policy::Policies;
 use serde::{Deserialize, Serialize};
 
-use self::nodes::Child;
+use self::nodes::{Child, Fields};
 use crate::log::block::BLOCK;
 use crate::log::causality::Step;
 use crate::log::control::{Control, MarkPoint, Opened};
@@ -94,6 +94,7 @@ enum Part {
     Kept(Box<KeptConflicts>),
     /// A removed record of that table. It follows `Kept`.
     Overruled(Box<Overruled>),
+    Fields(Fields),
 }
 
 /// For each stored event of a part: `WAITS`, `COUNTS` or `VOID`.
@@ -277,7 +278,7 @@ fn world_parts<'a>(
         .chain(learnt)
         .chain(root)
         .map(Ok)
-        .chain(children.map(|child| child.map(Part::Child)))
+        .chain(children)
         .chain(moves.chain(removes).map(Ok))
 }
 
@@ -298,6 +299,8 @@ pub struct ReducerReader {
     has_views: bool,
     /// The feeds read so far for the `World` that is being restored.
     feeds: Vec<FeedId>,
+    /// The storage slots of the bag nodes read so far for the `World` that is being restored.
+    slots: Vec<u32>,
     learnt: Option<(FeedId, FeedId)>,
     is_ended: bool,
 }
@@ -388,6 +391,7 @@ impl ReducerReader {
                 world.greatest = greatest;
                 self.worlds.push(world);
                 self.feeds.clear();
+                self.slots.clear();
             }
             Part::Feed(feed, progress) => {
                 bounded(progress.seq)?;
@@ -411,12 +415,17 @@ impl ReducerReader {
                 }
                 nodes.share_home(&mut node);
                 nodes.insert(node.home.id(), *node);
+                self.slots.extend(nodes.slot(&NodeId::ROOT));
             }
-            Part::Child(_) if !self.has_views => return Err(UNEXPECTED),
-            Part::Child(child) => world?
-                .tree
-                .load_child(child, &self.feeds)
-                .ok_or(UNEXPECTED)?,
+            Part::Child(child) => {
+                let slot = world?.tree.load_child(child, &self.slots, &self.feeds);
+                self.slots.push(slot.ok_or(UNEXPECTED)?);
+            }
+            Part::Fields(fields) => {
+                let bag = *self.slots.last().ok_or(UNEXPECTED)?;
+                let loaded = world?.tree.load_fields(bag, &fields, &self.feeds);
+                loaded.ok_or(UNEXPECTED)?;
+            }
             Part::Move(entry, is_applied) => world?.tree.moves.insert(entry, is_applied),
             Part::Remove(dot, remove) => {
                 world?.tree.removes.insert(dot, remove);

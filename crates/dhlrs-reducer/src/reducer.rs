@@ -81,6 +81,8 @@ pub struct Reducer {
     pub(crate) merged: MergedValues,
     pub(crate) sum: Sum,
     pub(crate) conflicts: ConflictIndex,
+    /// The number of known bag nodes at the newest compaction point, or else when this reducer was made.
+    pub(crate) marked_nodes: usize,
 }
 
 impl Reducer {
@@ -128,6 +130,7 @@ impl Reducer {
             reduced_again: 0,
             void: Vec::new(),
             told: SmallVec::new(),
+            marked_nodes: base.tree.nodes.len(),
             head: base.clone(),
             control: base_control.clone(),
             base,
@@ -444,6 +447,11 @@ impl Reducer {
         let mut written = std::mem::take(&mut head.tree.written);
         self.sum.outdate(head.tree.changed.iter().copied());
         self.sum.outdate(written.iter().copied());
+        self.sum.outdate(head.tree.new_fields());
+        let has_new_fields = head.tree.has_new_fields();
+        if has_new_fields {
+            self.views.take();
+        }
         if self.before.is_some() {
             // After a rebuild, every bag node that is not visible in the compacted snapshot counts as new. Readers may
             // already have seen such a node, so treat its content as changed too.
@@ -493,6 +501,7 @@ impl Reducer {
             .outdate(viewed.chain(&written).copied(), known);
         let mut changes = ViewChanges {
             nodes,
+            has_new_fields,
             written: SmallVec::new(),
             told: std::mem::take(&mut self.told),
             merged_conflicts: holders,

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use dhlrs_codec::bounded_vec;
-use dhlrs_feed::EventDot;
 use serde::{Deserialize, Serialize};
 
 use crate::event_row::EventRow;
+use crate::history::HistoryCursor;
 use crate::intent::FIRST_SKIPPED_MAX;
 use crate::refusal::Refusal;
 use crate::revision::Revision;
@@ -20,7 +20,7 @@ pub enum DraftsRequest {
     /// Lists the drafts.
     List {
         /// The pagination cursor: the last draft of the previous page.
-        after: Option<EventDot>,
+        after: Option<HistoryCursor>,
     },
     /// Writes the drafts again as new events, keeping each transaction atomic. A draft that cannot be written stays a
     /// draft.
@@ -42,7 +42,7 @@ pub enum Drafts {
         #[serde(deserialize_with = "bounded_vec::<_, _, DRAFT_ROWS_MAX>")]
         rows: Vec<Draft>,
         /// The cursor for the next page.
-        next: Option<EventDot>,
+        next: Option<HistoryCursor>,
     },
     /// The drafts were written again.
     Applied(DraftsApplied),

@@ -69,6 +69,7 @@ impl Capability {
                             && parent.begins_with(before)
                     })
             }),
+            TreeOp::Record { node, .. } => node.depth() < depth_max,
             _ => true,
         };
         node.begins_with(prefix) && node.depth() <= depth_max && extra
@@ -131,7 +132,7 @@ impl Operations {
         self.0 & others.0 == others.0
     }
 
-    /// Returns the operation that a payload requires, or [`Operations::NONE`] for [`Payload::Seen`].
+    /// Returns the operations that a payload requires, or [`Operations::NONE`] for [`Payload::Seen`].
     #[must_use]
     pub const fn of(payload: &Payload) -> Self {
         match payload {
@@ -145,6 +146,7 @@ impl Operations {
                 TreeOp::Reorder { .. } => Self::REORDER,
                 TreeOp::Remove { .. } => Self::REMOVE,
                 TreeOp::Clear { .. } => Self::CLEAR,
+                TreeOp::Record { .. } => Self::CREATE.and(Self::WRITE),
             },
         }
     }

@@ -62,6 +62,12 @@ impl HomePath {
         self.step_down(HomeStep::Labelled { label, incarnation })
     }
 
+    /// Returns the id of the first child under this label, without building its creation path.
+    #[must_use]
+    pub fn child_id(&self, label: &Label) -> NodeId {
+        labelled_id(self.id(), label, 0)
+    }
+
     /// Returns the creation path of a child that is identified by random bytes instead of a label.
     ///
     /// # Errors
@@ -156,16 +162,21 @@ impl HomePath {
 // Labelled and anonymous steps use different hash contexts. Parent and incarnation have a fixed width, so different
 // steps never hash equal bytes.
 fn derive(parent: NodeId, step: &HomeStep) -> NodeId {
-    let hash = match step {
-        HomeStep::Labelled { label, incarnation } => {
-            let mut head = [0; 20];
-            let (front, back) = head.split_at_mut(16);
-            front.copy_from_slice(parent.as_bytes());
-            back.copy_from_slice(&incarnation.to_le_bytes());
-            LABELLED.hash(&head, label.as_bytes())
-        }
-        HomeStep::Anonymous(random) => ANONYMOUS.hash(parent.as_bytes(), random),
-    };
+    match step {
+        HomeStep::Labelled { label, incarnation } => labelled_id(parent, label, *incarnation),
+        HomeStep::Anonymous(random) => id_of(ANONYMOUS.hash(parent.as_bytes(), random)),
+    }
+}
+
+fn labelled_id(parent: NodeId, label: &Label, incarnation: u32) -> NodeId {
+    let mut head = [0; 20];
+    let (front, back) = head.split_at_mut(16);
+    front.copy_from_slice(parent.as_bytes());
+    back.copy_from_slice(&incarnation.to_le_bytes());
+    id_of(LABELLED.hash(&head, label.as_bytes()))
+}
+
+fn id_of(hash: blake3::Hash) -> NodeId {
     let mut id = [0; 16];
     id.iter_mut()
         .zip(hash.as_bytes())

@@ -120,6 +120,26 @@ impl OrderKey {
         Some(Self(Digits::Short(count, digits)))
     }
 
+    /// Returns the key of the child with this index, in a bag whose children were all appended. The index must be below
+    /// 65,280.
+    #[must_use]
+    pub fn of_position(position: u16) -> Self {
+        match position.checked_sub(255) {
+            None => Self::of(&[position as u8 + 1]),
+            Some(rest) => Self::of(&[255, (rest / 255) as u8, (rest % 255) as u8 + 1]),
+        }
+    }
+
+    /// The inverse of [`OrderKey::of_position`].
+    #[must_use]
+    pub fn position(&self) -> Option<u16> {
+        match *self.as_bytes() {
+            [only] => Some(u16::from(only) - 1),
+            [255, high @ ..=254, low] => Some(254 + u16::from(high) * 255 + u16::from(low)),
+            _ => None,
+        }
+    }
+
     /// Creates a key from its base-256 digits.
     ///
     /// # Errors

@@ -1,9 +1,12 @@
 //! Tree operations. Their node ids and order keys have the same meaning on every replica.
 
+use std::borrow::Cow;
+
 use dhlrs_bag::{Label, Name, Value};
+use dhlrs_path::DEPTH_MAX;
 use serde::{Deserialize, Serialize};
 
-use crate::{HomePath, OrderKey};
+use crate::{HomePath, OrderKey, RecordFields};
 
 /// One change of the replicated tree.
 ///
@@ -66,6 +69,15 @@ pub enum TreeOp {
         /// The effect on concurrent writes, which the author has not seen.
         unseen: OnConcurrentWrite,
     },
+    /// Creates a bag with values in it. The operation has the effect of its [parts](TreeOp::parts).
+    Record {
+        /// The bag to create. Must not be the tree's root, and must leave room for the depth of the fields.
+        node: HomePath,
+        /// The bag's position among its siblings.
+        order: OrderKey,
+        /// The values.
+        fields: RecordFields,
+    },
 }
 
 impl TreeOp {
@@ -79,22 +91,62 @@ impl TreeOp {
             | Self::Rename { node, .. }
             | Self::Reorder { node, .. }
             | Self::Remove { node, .. }
-            | Self::Clear { node, .. } => node,
+            | Self::Clear { node, .. }
+            | Self::Record { node, .. } => node,
+        }
+    }
+
+    /// Returns the operations for which this one stands. A Record stands for the Create of its bag, followed by a Create
+    /// and a Write for each field. Any other operation stands for itself.
+    pub fn parts(&self) -> impl DoubleEndedIterator<Item = Cow<'_, Self>> {
+        let (first, fields) = match self {
+            Self::Record {
+                node,
+                order,
+                fields,
+            } => {
+                let (node, order) = (node.clone(), order.clone());
+                (Cow::Owned(Self::Create { node, order }), &**fields)
+            }
+            _ => (Cow::Borrowed(self), &[][..]),
+        };
+        let fields = fields.iter().filter_map(|field| {
+            let node = self.node().child(field.label.clone(), 0).ok()?;
+            let create = Self::Create {
+                node: node.clone(),
+                order: OrderKey::of_position(field.position),
+            };
+            let write = Self::Write {
+                node,
+                cell: Cell::Scalar,
+                value: field.value.clone(),
+            };
+            Some([Cow::Owned(create), Cow::Owned(write)])
+        });
+        std::iter::once(first).chain(fields.flatten())
+    }
+
+    /// The number of [parts](Self::parts) of a well-formed operation.
+    #[must_use]
+    pub fn part_count(&self) -> usize {
+        match self {
+            Self::Record { fields, .. } => 1 + 2 * fields.len(),
+            _ => 1,
         }
     }
 
     /// Whether the operation is valid for its bag node. The tree's root accepts only a Clear or an attribute write.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
-        !self.node().is_root()
-            || matches!(
-                self,
-                Self::Clear { .. }
-                    | Self::Write {
-                        cell: Cell::Attribute(_),
-                        ..
-                    }
-            )
+        match self {
+            Self::Clear { .. }
+            | Self::Write {
+                cell: Cell::Attribute(_),
+                ..
+            } => true,
+            Self::Record { node, .. } => (1..DEPTH_MAX).contains(&node.depth()),
+            _ => !self.node().is_root(),
+        }
     }
 }
 

@@ -9,8 +9,8 @@ use crate::event::{DEPS_MAX, OTHER_PAYLOAD_BYTES_MAX};
 use crate::run::cursor::{Cursor, put_varint};
 use crate::run::dictionary::{Dictionary, check_label};
 use crate::{
-    Cell, Event, FeedId, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, Payload, RunError,
-    TreeOp,
+    Cell, Event, FeedId, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, Payload,
+    RECORD_FIELDS_MAX, RecordField, RecordFields, RunError, TreeOp,
 };
 
 /// The maximum size in bytes of an encoded value. The limit applies to both writers and readers, so every event that is
@@ -30,6 +30,7 @@ const CLEAR: u8 = 9;
 const CLEAR_UNSEEN: u8 = 10;
 const OTHER: u8 = 11;
 const WRITE_INTEGER: u8 = 12;
+const RECORD: u8 = 13;
 const KIND: u8 = 0x0f;
 
 const STAMP_NEXT: u8 = 0x00;
@@ -194,9 +195,7 @@ impl Dictionary {
                     }
                     (Cell::Scalar, _) => {}
                 }
-                check_bytes(longest(value), VALUE_BYTES_MAX)?;
-                let value = dhlrs_codec::encode(value, ENCODED_VALUE_BYTES_MAX);
-                bytes.extend_from_slice(&value.map_err(RunError::encode)?);
+                put_value(value, bytes)?;
             }
             TreeOp::Move { parent, order, .. } | TreeOp::Reorder { parent, order, .. } => {
                 self.put_path(parent, bytes)?;
@@ -207,8 +206,44 @@ impl Dictionary {
                 self.put_text(&Text::new(label), bytes);
             }
             TreeOp::Remove { .. } | TreeOp::Clear { .. } => {}
+            TreeOp::Record { order, fields, .. } => {
+                put_order(order, bytes);
+                self.put_fields(fields, bytes)?;
+            }
         }
         Ok(())
+    }
+
+    fn put_fields(&mut self, fields: &RecordFields, bytes: &mut Vec<u8>) -> Result<(), RunError> {
+        put_varint(bytes, fields.len() as u64);
+        let mut next = 0;
+        for field in fields.iter() {
+            put_varint(bytes, u64::from(field.position - next));
+            next = field.position + 1;
+            check_label(&field.label, bytes)?;
+            self.put_text(&Text::new(&field.label), bytes);
+            put_value(&field.value, bytes)?;
+        }
+        Ok(())
+    }
+
+    fn take_fields(&mut self, from: &mut Cursor<'_>) -> Result<RecordFields, RunError> {
+        let count = from.length()?;
+        if count > RECORD_FIELDS_MAX.min(from.rest().len()) {
+            return Err(from.malformed());
+        }
+        let mut fields = Vec::with_capacity(count);
+        let mut next: u64 = 0;
+        for _ in 0..count {
+            let position = next.saturating_add(from.varint()?);
+            next = position.saturating_add(1);
+            fields.push(RecordField {
+                position: u16::try_from(position).map_err(|_| from.malformed())?,
+                label: Label::new(&self.take_text(from)?).map_err(|_| from.malformed())?,
+                value: take_value(from)?,
+            });
+        }
+        RecordFields::new(fields).ok_or_else(|| from.malformed())
     }
 
     fn take_op(&mut self, kind: u8, from: &mut Cursor<'_>) -> Result<TreeOp, RunError> {
@@ -272,6 +307,11 @@ impl Dictionary {
                 node,
                 unseen: OnConcurrentWrite::Remove,
             },
+            RECORD => TreeOp::Record {
+                node,
+                order: take_order(from)?,
+                fields: self.take_fields(from)?,
+            },
             _ => return Err(from.malformed()),
         })
     }
@@ -296,8 +336,16 @@ pub(crate) fn kind(payload: &Payload) -> u8 {
             TreeOp::Remove { unseen: Remove, .. } => REMOVE_UNSEEN,
             TreeOp::Clear { unseen: Keep, .. } => CLEAR,
             TreeOp::Clear { unseen: Remove, .. } => CLEAR_UNSEEN,
+            TreeOp::Record { .. } => RECORD,
         },
     }
+}
+
+fn put_value(value: &Value, bytes: &mut Vec<u8>) -> Result<(), RunError> {
+    check_bytes(longest(value), VALUE_BYTES_MAX)?;
+    let append = |piece: &[u8]| bytes.extend_from_slice(piece);
+    dhlrs_codec::encode_to(value, ENCODED_VALUE_BYTES_MAX, append).map_err(RunError::encode)?;
+    Ok(())
 }
 
 fn take_value(from: &mut Cursor<'_>) -> Result<Value, RunError> {

@@ -4,7 +4,7 @@ use dhlrs_bag::{Label, Text, Value};
 use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::{
     Cell, Dep, Epoch, Event, EventErrorKind, EventId, FeedId, HomePath, OnConcurrentWrite,
-    OrderKey, PackedEvents, Payload, TRANSACTION_EVENTS_MAX, TreeOp,
+    OrderKey, PackedEvents, Payload, RecordField, RecordFields, TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_identity::PublicKey;
 use proptest::prelude::*;
@@ -54,7 +54,50 @@ fn ops() -> impl Strategy<Value = TreeOp> {
         }),
         (home_paths(), unseen()).prop_map(|(node, unseen)| TreeOp::Remove { node, unseen }),
         (home_paths(), unseen()).prop_map(|(node, unseen)| TreeOp::Clear { node, unseen }),
+        (home_paths(), order(), fields()).prop_map(|(node, order, fields)| TreeOp::Record { node, order, fields }),
     ]
+}
+
+fn field(position: u16, label: &str, value: impl Into<Value>) -> RecordField {
+    RecordField {
+        position,
+        label: Label::new(label).unwrap(),
+        value: value.into(),
+    }
+}
+
+fn fields() -> impl Strategy<Value = RecordFields> {
+    proptest::collection::btree_map("[a-c]{1,3}", (1..300u16, any::<i64>()), 1..5).prop_map(|all| {
+        let mut position = 0;
+        let fields = all.into_iter().map(|(label, (gap, value))| {
+            position += gap;
+            field(position - 1, &label, value)
+        });
+        RecordFields::new(fields.collect()).unwrap()
+    })
+}
+
+#[test]
+fn the_fields_of_a_record_have_distinct_labels_rising_positions_and_a_limit() {
+    let is_valid = |fields: &[RecordField]| RecordFields::new(fields.to_vec()).is_some();
+    let large = "x".repeat(300_000);
+    assert!(is_valid(&[field(0, "a", &*large), field(20_479, "b", 1)]));
+    assert!(!is_valid(&[]));
+    assert!(!is_valid(&[field(0, "a", 1), field(1, "b", 1), field(2, "a", 1)]));
+    assert!(!is_valid(&[field(1, "a", 1), field(1, "b", 1)]));
+    assert!(!is_valid(&[field(20_480, "a", 1)]));
+    assert!(!is_valid(&[field(0, "a", &*large), field(1, "b", &*large)]));
+}
+
+#[test]
+fn a_field_has_the_order_key_of_an_appended_child() {
+    let mut last = None;
+    for position in 0..20_480 {
+        let key = OrderKey::between(last.as_ref(), None).unwrap();
+        assert_eq!(OrderKey::of_position(position), key);
+        assert_eq!(key.position(), Some(position));
+        last = Some(key);
+    }
 }
 
 pub(crate) fn payloads() -> impl Strategy<Value = Payload> {

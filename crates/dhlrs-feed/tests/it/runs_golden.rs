@@ -4,7 +4,7 @@ use dhlrs_bag::{Label, Name, Text, Value};
 use dhlrs_clock::{Dot, Stamp, Time};
 use dhlrs_feed::{
     Cell, Dep, Epoch, EventId, FeedId, HomePath, NewEvent, OnConcurrentWrite, OrderKey, Payload,
-    Run, RunLimits, RunWriter, StoreId, TreeOp,
+    RecordField, RecordFields, Run, RunLimits, RunWriter, StoreId, TreeOp,
 };
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey, Signer};
 
@@ -98,6 +98,13 @@ fn events() -> Vec<Vec<NewEvent>> {
         kind: Text::new("record.note"),
         bytes: vec![1, 2, 3],
     });
+    let fields = [(0, "status", Value::from("new")), (2, "total", Value::from(31))];
+    let fields = fields.map(|(position, name, value)| RecordField { position, label: label(name), value });
+    ops.push(Payload::Tree(TreeOp::Record {
+        node: orders.child(label("o2"), 0).unwrap(),
+        order: OrderKey::from_bytes(&[0x81]).unwrap(),
+        fields: RecordFields::new(fields.into()).unwrap(),
+    }));
     let mut transactions = vec![
         vec![NewEvent {
             stamp: stamps[0],

@@ -14,7 +14,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
-    Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow, FeedsStatus, HistoryFilter,
+    Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow, FeedsStatus, HistoryCursor, HistoryFilter,
     OtherEvent, OtherEventError, Reply, Request, Selection, WriteOutcome, covered_since,
 };
 use futures_util::future::BoxFuture;
@@ -221,7 +221,8 @@ impl DraftsBuilder {
                 _ => return Err(Error::unexpected()),
             };
             all.extend(rows);
-            if next.is_none() || next <= after {
+            let order = |cursor: Option<HistoryCursor>| cursor.map(|own| (own.dot, own.stamp));
+            if order(next) <= order(after) {
                 return Ok(all);
             }
             after = next;

@@ -52,6 +52,7 @@ impl Reducer {
             adds,
         });
         if self.retains_all {
+            self.marked_nodes = self.head.tree.nodes.len();
             return;
         }
         self.base_before = Some(Box::new(Base {
@@ -68,6 +69,7 @@ impl Reducer {
         }
         self.tail.retain(|_, events| !events.is_empty());
         self.base_control = self.control.clone();
+        self.marked_nodes = self.base.tree.nodes.len();
         self.rebuild(Reset::Mark);
     }
 

@@ -70,7 +70,8 @@ impl Reducer {
         self.mark_trial(ends.to_vec()).run()
     }
 
-    /// Returns the number of applied events that no compaction point covers yet.
+    /// Returns the number of applied events that no compaction point covers yet. If they have created more bag nodes, as
+    /// records do, returns the number of those instead.
     #[must_use]
     pub fn events_since_mark(&self) -> u64 {
         let marked = self.control.marks.last().map(|mark| &mark.frontier);
@@ -79,7 +80,8 @@ impl Reducer {
             let upto = marked.map_or(0, |frontier| frontier.get(feed));
             progress.seq.saturating_sub(upto)
         });
-        since.sum()
+        let new_nodes = self.head.tree.nodes.len().saturating_sub(self.marked_nodes);
+        since.sum::<u64>().max(new_nodes as u64)
     }
 
     /// Whether another compaction point would be useful, because some events other than acknowledgements are not yet
@@ -205,6 +207,7 @@ impl Reducer {
         }
         let records = self.overruled_within(&checkpoint.base);
         self.base = checkpoint.base;
+        self.marked_nodes = checkpoint.marked_nodes;
         let mut head = self.head.clone();
         head.tree.settle(&head.causality);
         let mut kept =

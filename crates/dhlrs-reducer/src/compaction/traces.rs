@@ -80,13 +80,15 @@ impl Reducer {
     #[doc(hidden)]
     #[must_use]
     pub fn is_superseded(&self, event: &Event) -> bool {
-        let Payload::Tree(op) = &event.payload else {
-            return false;
-        };
+        matches!(&event.payload, Payload::Tree(op) if self.is_op_superseded(op, event.stamp))
+    }
+
+    fn is_op_superseded(&self, op: &TreeOp, stamp: Stamp) -> bool {
         let tree = &self.base.tree;
         let node = tree.nodes.get(&op.node().id());
-        let is_later = |rank: &Rank| rank.stamp > event.stamp;
+        let is_later = |rank: &Rank| rank.stamp > stamp;
         match (op, node) {
+            (TreeOp::Record { .. }, _) => op.parts().all(|part| self.is_op_superseded(&part, stamp)),
             (TreeOp::Remove { .. }, _) => tree.shows_only(Vec::from_iter(node), is_later),
             (TreeOp::Clear { .. }, _) => {
                 let children = node.into_iter().flat_map(|bag| tree.nodes.children(bag));
@@ -151,19 +153,20 @@ impl Tree {
 
     /// Whether the tree contains an event that matches `event` in sequence number, timestamp, bag node and value.
     fn has(&self, event: &Event) -> bool {
-        let Payload::Tree(op) = &event.payload else {
-            return false;
-        };
+        let rank = Rank::of(event);
+        matches!(&event.payload, Payload::Tree(op) if op.parts().any(|part| self.has_part(&part, rank)))
+    }
+
+    fn has_part(&self, op: &TreeOp, rank: Rank) -> bool {
         let Some(node) = self.nodes.get(&op.node().id()) else {
             return false;
         };
-        let rank = Rank::of(event);
         match op {
             TreeOp::Write { cell, value, .. } => {
                 let mut writes = node.cells.get(cell).iter();
                 writes.any(|write| write.0 == rank && write.1 == *value)
             }
-            TreeOp::Remove { .. } | TreeOp::Clear { .. } => node.rare().placed.contains(&event.dot),
+            TreeOp::Remove { .. } | TreeOp::Clear { .. } => node.rare().placed.contains(&rank.dot()),
             _ => node.events().any(|other| other == (None, &rank)),
         }
     }

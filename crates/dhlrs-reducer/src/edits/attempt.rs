@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
-    Attributes, Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
+    Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
     Snapshot, VALUE_BYTES_MAX, Value,
 };
 use dhlrs_feed::{
@@ -25,8 +25,8 @@ use crate::{IntentError, Reducer, Replacements};
 /// 4 KiB for its position.
 pub const TRANSACTION_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
 
-/// The maximum number of events in a transaction that may be split. A replica verifies each transaction as a whole, so
-/// short ones let a slow link make progress.
+/// The maximum number of events in a transaction that may be split; a Record counts as its parts. A replica verifies each
+/// transaction as a whole, so short ones let a slow link make progress.
 pub const PART_EVENTS_MAX: usize = 4_096;
 
 /// The edits of one intent as tree ops. Each edit is validated against the result of the earlier edits.
@@ -75,6 +75,8 @@ pub struct Attempt<'a> {
     /// Whether the current edit is the last of the attempt. The ops of a single edit never refer to a scalar inside a
     /// new branch.
     pub(crate) is_last: bool,
+    /// Whether the current edit may be split into several transactions.
+    pub(crate) may_part: bool,
 }
 
 /// Facts about the ops so far that the fork does not hold.
@@ -167,6 +169,7 @@ impl Reducer {
             writes_differences: false,
             sharing: Sharing::default(),
             is_last: false,
+            may_part: false,
         }
     }
 }
@@ -292,14 +295,15 @@ impl<'a> Attempt<'a> {
         changes: &mut Vec<Change>,
     ) -> Result<(), IntentError> {
         let new: usize = ops.iter().map(new_nodes).sum();
-        // Each new bag node needs an event. Check early: building a million ops just to count them would waste memory.
+        self.may_part = may_part;
+        // Check early: building a million ops just to measure them would waste memory.
         if new > TRANSACTION_EVENTS_MAX && !may_part {
             return Err(IntentError::too_many_nodes(new));
         }
         self.fresh.made.reserve(new.min(ops.len()));
-        // Each new bag node needs a Create and a Write.
-        self.ops.reserve(2 * new);
-        self.sums.reserve(2 * new);
+        // A new value needs a Create and a Write.
+        self.ops.reserve(2 * new.min(ops.len()));
+        self.sums.reserve(2 * new.min(ops.len()));
         while !ops.is_empty() {
             let count = self.translate_first(ops)?;
             let (done, rest) = ops.split_at(count);
@@ -404,6 +408,8 @@ impl<'a> Attempt<'a> {
     /// split only if they do not fit in one transaction.
     fn part(&mut self, mut begin: usize) {
         let mut node_begin = begin;
+        let count = |ops: &[TreeOp]| ops.iter().map(TreeOp::part_count).sum::<usize>();
+        let mut parts = self.ops.get(begin).map_or(0, TreeOp::part_count);
         for end in begin + 1..self.ops.len() {
             let node_at = |at: usize| {
                 let node = self.ops.get(at)?.node();
@@ -412,10 +418,10 @@ impl<'a> Attempt<'a> {
             if node_at(end) != node_at(end - 1) {
                 node_begin = end;
             }
-            while end - begin >= PART_EVENTS_MAX
-                || self.bytes_of(begin, end + 1) > TRANSACTION_BYTES_MAX
-            {
+            parts += self.ops[end].part_count();
+            while parts > PART_EVENTS_MAX || self.bytes_of(begin, end + 1) > TRANSACTION_BYTES_MAX {
                 begin = if node_begin > begin { node_begin } else { end };
+                parts = count(&self.ops[begin..=end]);
                 self.ends.push(begin);
             }
         }
@@ -465,18 +471,11 @@ impl<'a> Attempt<'a> {
                     self.free_slot(bag, label)?
                 };
                 self.note_made(*id, &node, &key);
-                let create = TreeOp::Create {
-                    node: node.clone(),
-                    order: key,
-                };
                 if *autocreated {
-                    self.passed.push(create);
+                    self.passed.push(TreeOp::Create { node, order: key });
                     return Ok(());
                 }
-                self.push(create)?;
-                // Attributes come before the content, so that `part` finds all ops of a bag node in a row.
-                self.write_attributes(&node, &Attributes::new(), attributes.iter())?;
-                self.hold((*id, &node), &path, content)
+                self.plant((*id, &node), key, &path, (attributes, content), *id)
             }
             Op::Write {
                 id,
@@ -588,12 +587,7 @@ impl<'a> Attempt<'a> {
         };
         // A replacement must not inherit the events of an earlier one.
         let may_reuse = !WHOLE_INCARNATIONS.contains(&lowest);
-        let is_free = |slot: &HomePath| match self.stands(slot) {
-            Some((at, name)) => {
-                may_reuse && at == bag.id() && name == *label && !self.is_retired(slot)
-            }
-            None => may_reuse || !self.is_retired(slot),
-        };
+        let is_free = |slot: &HomePath| self.is_free(slot, may_reuse);
         let first = slot(0)?;
         if is_free(&first) {
             return Ok(first);
@@ -615,6 +609,22 @@ impl<'a> Attempt<'a> {
             }
         }
         slot(free)
+    }
+
+    /// Whether a new bag node may have this creation path. `may_reuse` allows the path of a removed bag node.
+    pub(crate) fn is_free(&self, slot: &HomePath, may_reuse: bool) -> bool {
+        match (self.stands(slot), slot.home()) {
+            (Some((at, name)), Some((bag, HomeStep::Labelled { label, .. }))) => {
+                may_reuse && at == bag.id() && name == *label && !self.is_retired(slot)
+            }
+            _ => may_reuse || !self.is_retired(slot),
+        }
+    }
+
+    /// Whether this attempt has moved, renamed or retired a bag node, so that its creation path is taken.
+    pub(crate) fn has_taken_slots(&self) -> bool {
+        let has_taken = |notes: &Notes| !notes.stands.is_empty() || !notes.retired.is_empty();
+        has_taken(&self.fresh) || has_taken(&self.noted)
     }
 
     fn is_retired(&self, slot: &HomePath) -> bool {

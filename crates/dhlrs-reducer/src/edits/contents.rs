@@ -1,79 +1,115 @@
 //! Turns the content that an edit gives to a bag node into tree ops: its scalar, its children and its attributes.
 
-use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value, marks};
-use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, TreeOp};
+use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Label, Name, NodeId, Value, marks};
+use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, RecordFields, TreeOp};
 use smallvec::{SmallVec, smallvec};
 
 use crate::edits::values::{BoundPath, path_below};
+use crate::edits::whole_values::parts;
 use crate::{Attempt, IntentError};
 
-impl Attempt<'_> {
-    /// Writes the content of a new bag node, identified by its id in the working copy and its creation path.
-    pub(crate) fn hold(
-        &mut self,
-        (id, node): (NodeId, &HomePath),
-        path: &BoundPath,
-        content: &Content,
-    ) -> Result<(), IntentError> {
-        match content {
-            Content::Value(value) => self.write_new_value((id, node), path, value),
-            Content::Branch(branch) => self.grow((id, node), path, branch, id),
+/// A bag whose children are being inserted.
+struct OpenBag {
+    /// The id in the working copy.
+    id: NodeId,
+    home: HomePath,
+    path: BoundPath,
+    /// The order key of the last child. `None`: there is no child yet.
+    last_key: Option<OrderKey>,
+    /// The children that the bag's Record op has created. `None`: the bag has no such op.
+    fields: Option<RecordFields>,
+    /// The number of `fields` that were passed.
+    passed: usize,
+}
+
+impl OpenBag {
+    const fn new(id: NodeId, home: HomePath, path: BoundPath, fields: Option<RecordFields>) -> Self {
+        Self {
+            id,
+            home,
+            path,
+            last_key: None,
+            fields,
+            passed: 0,
         }
     }
 
-    /// Inserts the rows of a branch into an empty bag, identified by its id in the working copy and its creation path.
-    /// The rows get the ids after `before`.
-    pub(crate) fn grow(
+    /// Whether the next child is among the `fields`.
+    fn pass_field(&mut self, label: &Label) -> bool {
+        let next = self.fields.as_ref().and_then(|all| all.get(self.passed));
+        let is_field = next.is_some_and(|field| field.label == *label);
+        self.passed += usize::from(is_field);
+        is_field
+    }
+}
+
+impl Attempt<'_> {
+    /// Creates a bag node with its attributes and content. The bag node is identified by its id in the working copy and
+    /// its creation path. The rows of a branch get the ids after `before`.
+    pub(crate) fn plant(
         &mut self,
-        (bag, home): (NodeId, &HomePath),
+        (id, node): (NodeId, &HomePath),
+        order: OrderKey,
         path: &BoundPath,
-        branch: &Branch,
+        (attributes, content): (&Attributes, &Content),
         before: NodeId,
     ) -> Result<(), IntentError> {
-        // The ancestor bags of the next row, each with the order key of its last child.
-        let mut open: SmallVec<[_; 2]> =
-            smallvec![(bag, home.clone(), path.clone(), None::<OrderKey>)];
+        let fields = self.create(node, order, path, parts(content).1)?;
+        // Attributes come before the content, so that `part` finds all ops of a bag node in a row.
+        self.write_attributes(node, &Attributes::new(), attributes.iter())?;
+        match content {
+            Content::Value(value) => self.write_new_value((id, node), path, value),
+            Content::Branch(branch) => {
+                let bag = OpenBag::new(id, node.clone(), path.clone(), fields);
+                self.grow(bag, branch, before)
+            }
+        }
+    }
+
+    /// Inserts the rows of a branch into an empty bag. The rows get the ids after `before`.
+    fn grow(&mut self, bag: OpenBag, branch: &Branch, before: NodeId) -> Result<(), IntentError> {
+        let top = bag.id;
+        // The ancestor bags of the next row.
+        let mut open: SmallVec<[_; 2]> = smallvec![bag];
         let mut id = before;
         for (index, row) in branch.rows().iter().enumerate() {
             open.truncate(usize::from(row.depth) + 1);
             id = following(id);
-            let Some((parent, home, path, last)) = open.last_mut() else {
+            let Some(bag) = open.last_mut() else {
                 break;
             };
-            let key = OrderKey::between(last.as_ref(), None)
+            let key = OrderKey::between(bag.last_key.as_ref(), None)
                 .map_err(|_| IntentError::too_large(branch.len(), 0))?;
-            *last = Some(key.clone());
-            if row.resolver.is_some() {
-                return Err(self.no_resolvers(bag));
+            bag.last_key = Some(key.clone());
+            if bag.pass_field(&row.label) {
+                if !self.is_last {
+                    let node = self.free_slot((bag.id, &bag.home), &row.label)?;
+                    self.note_made(id, &node, &key);
+                }
+                continue;
             }
-            let path = path_below(path, &row.label);
+            if row.resolver.is_some() {
+                return Err(self.no_resolvers(top));
+            }
+            let path = path_below(&bag.path, &row.label);
+            let later = &branch.rows()[index + 1..];
+            let below = later.iter().take_while(|below| below.depth > row.depth);
+            let below = &later[..below.count()];
             let node = if self.is_whole(&path) {
-                let later = &branch.rows()[index + 1..];
-                let below = later
-                    .iter()
-                    .take_while(|below| below.depth > row.depth)
-                    .count();
-                self.whole_slot(
-                    (*parent, home),
-                    &row.label,
-                    (row.value.as_ref(), &later[..below]),
-                )?
+                self.whole_slot((bag.id, &bag.home), &row.label, (row.value.as_ref(), below))?
             } else {
-                self.free_slot((*parent, home), &row.label)?
+                self.free_slot((bag.id, &bag.home), &row.label)?
             };
             if !self.is_last || row.value.is_none() {
                 self.note_made(id, &node, &key);
             }
-            self.push(TreeOp::Create {
-                node: node.clone(),
-                order: key,
-            })?;
+            let fields = self.create(&node, key, &path, below)?;
             if let Some(value) = &row.value {
                 self.write_new_value((id, &node), &path, value)?;
             }
             self.write_attributes(&node, &Attributes::new(), row.attributes.iter())?;
             if row.value.is_none() {
-                open.push((id, node, path, None));
+                open.push(OpenBag::new(id, node, path, fields));
             }
         }
         Ok(())
@@ -126,7 +162,8 @@ impl Attempt<'_> {
                 }
                 self.clear(id)?;
                 self.note_opened((id, &node), branch)?;
-                self.grow((id, &node), &self.bound_path(id), branch, preceding(first))
+                let bag = OpenBag::new(id, node, self.bound_path(id), None);
+                self.grow(bag, branch, preceding(first))
             }
         }
     }

@@ -68,11 +68,17 @@ impl Reducer {
     /// | Create, Write, Rename, Reorder | the events that it replaces, dead or alive |
     /// | Remove, Clear | the live events there, and the Moves that put them there; dead events too after a Move |
     /// | Move | the events that it replaces; the Removes and Clears that took away anything in the bag node |
+    /// | Record | what its parts act on |
     ///
     /// If an ancestor has a Remove or Clear that deletes concurrent writes, every operation also acts on that Remove or
     /// Clear. Costs O(the writes that the operation replaces or reaches).
     pub fn acts_on(&self, op: &TreeOp, found: &mut BTreeMap<FeedId, u64>) {
         let tree = &self.head.tree;
+        if let TreeOp::Record { node, .. } = op
+            && !self.is_untouched(node)
+        {
+            return op.parts().for_each(|part| self.acts_on(&part, found));
+        }
         let mut note = |dot: &EventDot| {
             let known = found.entry(dot.feed).or_default();
             *known = dot.seq.max(*known);
@@ -90,7 +96,7 @@ impl Reducer {
             places.iter().map(|given| &given.rank)
         };
         match op {
-            TreeOp::Create { .. } => {
+            TreeOp::Create { .. } | TreeOp::Record { .. } => {
                 note_all(
                     &mut node
                         .origin

@@ -23,7 +23,7 @@ pub(crate) fn op_bytes(op: &TreeOp, bytes_max: usize) -> Option<usize> {
 /// The encoded size in bytes of an enum discriminant.
 const VARIANT: usize = 1;
 
-fn path_bytes(mut path: &HomePath) -> usize {
+pub(super) fn path_bytes(mut path: &HomePath) -> usize {
     let (mut steps, mut bytes) = (0, 0);
     while let Some((bag, step)) = path.home() {
         bytes += match step {

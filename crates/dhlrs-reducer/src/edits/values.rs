@@ -107,6 +107,10 @@ impl Attempt<'_> {
         (!self.sharing.bindings.is_empty() || !self.whole.is_empty()).then(|| self.path(id))
     }
 
+    pub(crate) const fn is_adding(&self) -> bool {
+        self.sharing.adding.is_some()
+    }
+
     pub(crate) fn has_policy(&self, path: &BoundPath) -> bool {
         path.as_ref()
             .is_some_and(|path| self.sharing.bindings.policy_at(path).is_some())

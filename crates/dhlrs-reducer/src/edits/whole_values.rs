@@ -1,7 +1,7 @@
 //! Writes a value whole: as a new bag node, which competes with its [rivals](crate::tree::rivals) instead of merging
 //! with them.
 
-use dhlrs_bag::{Attributes, Branch, Content, Label, NodeId, Row, Value, marks};
+use dhlrs_bag::{Branch, Content, Label, NodeId, Row, Value, marks};
 use dhlrs_feed::{Cell, HomePath, OnConcurrentWrite, TreeOp};
 use dhlrs_path::{DEPTH_MAX, Path};
 
@@ -76,12 +76,7 @@ impl Attempt<'_> {
         self.push(remove)?;
         self.note_made(id, &node, &order);
         self.note_cleared(id);
-        self.push(create)?;
-        self.write_attributes(&node, &Attributes::new(), attributes.iter())?;
-        match content {
-            Content::Value(value) => self.write_new_value((id, &node), &path, value)?,
-            Content::Branch(branch) => self.grow((id, &node), &path, branch, preceding(first))?,
-        }
+        self.plant((id, &node), order, &path, (&attributes, content), preceding(first))?;
         Ok(true)
     }
 

@@ -170,7 +170,7 @@ impl Reducer {
     }
 
     /// Like [`Reducer::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
-    /// and finds `before` in O(log events).
+    /// and finds `before` in O(log events). An event counts as older if its first part is.
     #[doc(hidden)]
     pub fn copied_log_of<'a>(
         &'a self,
@@ -196,7 +196,7 @@ impl Reducer {
 
     fn copied_log(&self, before: Option<Logged>) -> impl Iterator<Item = Event> {
         let counts = |event: &Event| self.is_void(&event.dot) == Some(false);
-        let is_older = move |event: &Event| before.is_none_or(|before| Logged::of(event) < before);
+        let is_older = move |event: &Event| before.is_none_or(|before| (event.first_stamp(), event.dot) < (before.stamp, before.dot));
         let too_new = move |block: &[StoredEvent]| {
             let first = block.first();
             first.is_some_and(|(event, _)| counts(event) && !is_older(event))
@@ -283,7 +283,14 @@ fn concerns(tree: &Tree, payload: &Payload, node: &HomePath) -> bool {
         Payload::Seen => return false,
     };
     is_within(tree, op.node(), node)
-        || matches!(op, TreeOp::Move { parent, .. } if is_within(tree, parent, node))
+        || match (op, node.home()) {
+            (TreeOp::Move { parent, .. }, _) => is_within(tree, parent, node),
+            (TreeOp::Record { .. }, Some((bag, _))) => {
+                is_same_path(tree, op.node(), bag)
+                    && op.parts().any(|part| is_same_path(tree, part.node(), node))
+            }
+            _ => false,
+        }
 }
 
 fn removes_ancestor(tree: &Tree, payload: &Payload, node: &HomePath) -> bool {

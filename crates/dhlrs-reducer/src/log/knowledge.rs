@@ -63,8 +63,13 @@ impl Reducer {
     /// | Write, Rename, Reorder | as for a Create; other writes of the same cell, Renames, or positions in the same bag |
     /// | Move | as for a Reorder; Removes, Clears and Moves of the bags around the new position |
     /// | Remove, Clear | as for a Create; all events about the bag node and the nodes below |
+    /// | Record | as for its parts |
     #[must_use]
     pub fn changed_since(&self, op: &TreeOp, is_known: impl Fn(&Logged) -> bool) -> Option<Logged> {
+        op.parts().find_map(|part| self.part_changed_since(&part, &is_known))
+    }
+
+    fn part_changed_since(&self, op: &TreeOp, is_known: &impl Fn(&Logged) -> bool) -> Option<Logged> {
         let tree = &self.head.tree;
         let is_new = |event: &Rank| !is_known(&Logged::from(*event));
         let target = match op {
@@ -88,7 +93,7 @@ impl Reducer {
             places.map(|given| given.rank).find(is_new)
         };
         let changed = match op {
-            TreeOp::Create { .. } => None,
+            TreeOp::Create { .. } | TreeOp::Record { .. } => None,
             TreeOp::Write { cell, .. } => {
                 let writes = node.cells.get(cell).iter().map(|(rank, _)| *rank);
                 writes.chain(self.kept_losers(node, cell)).find(is_new)
@@ -96,7 +101,7 @@ impl Reducer {
             TreeOp::Rename { .. } => node.rare().renames.iter().copied().find(is_new),
             TreeOp::Reorder { parent, .. } | TreeOp::Move { parent, .. } => places(parent),
             TreeOp::Remove { .. } | TreeOp::Clear { .. } => {
-                return self.changed_below(op.node().id(), &is_known);
+                return self.changed_below(op.node().id(), is_known);
             }
         };
         changed.map(Logged::from)
@@ -180,10 +185,15 @@ impl Reducer {
     /// again. For a Write that lost to another write, returns the Write itself.
     #[must_use]
     pub fn undone(&self, event: &Event, is_known: impl Fn(&Logged) -> bool) -> Vec<TreeOp> {
-        let tree = &self.head.tree;
         let Payload::Tree(op) = &event.payload else {
             return Vec::new();
         };
+        let parts = op.parts();
+        Vec::from_iter(parts.flat_map(|part| self.part_undone(event.dot, &part, &is_known)))
+    }
+
+    fn part_undone(&self, event: EventDot, op: &TreeOp, is_known: &impl Fn(&Logged) -> bool) -> Vec<TreeOp> {
+        let tree = &self.head.tree;
         let node = tree.nodes.get(&op.node().id()).into_iter();
         let mut open: Vec<NodeId> = match op {
             TreeOp::Remove { node, .. } => vec![node.id()],
@@ -192,7 +202,7 @@ impl Reducer {
                 let mut writes = node
                     .flat_map(|node| node.cells.get(cell))
                     .map(|(rank, _)| *rank);
-                let write = writes.find(|rank| rank.dot() == event.dot);
+                let write = writes.find(|rank| rank.dot() == event);
                 // Later writes have a greater timestamp.
                 let above: Vec<_> = writes.map(Logged::from).collect();
                 let is_hidden = write.is_some() && !above.is_empty() && above.iter().all(is_known);
@@ -203,10 +213,10 @@ impl Reducer {
         let mut undone = Vec::new();
         while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
             // A Remove does not apply across a Move that its author had not seen.
-            if !node.is_alive() || has_unknown_move(node, &is_known) {
+            if !node.is_alive() || has_unknown_move(node, is_known) {
                 continue;
             }
-            match self.changed_below(node.home.id(), &is_known) {
+            match self.changed_below(node.home.id(), is_known) {
                 Some(_) => open.extend(tree.children_by_id(node)),
                 None => undone.push(TreeOp::Remove {
                     node: node.home.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{BagNode, Branch, NodeId};
-use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_feed::{Cell, OnConcurrentWrite, RECORD_FIELDS_MAX, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::DEPTH_MAX;
 
 use crate::edits::op_bytes::op_bytes;
@@ -17,8 +17,8 @@ use crate::{Attempt, IntentError, PART_EVENTS_MAX, TRANSACTION_BYTES_MAX};
 /// The maximum number of bag nodes in a record, besides the values that are its own fields. A larger bag is a collection,
 /// which one edit should not put into a conflict whole.
 const RECORD_NODES_MAX: usize = 1_024;
-/// The maximum number of fields of a record. No write can create a wider one.
-const RECORD_FIELDS_MAX: usize = 20_480;
+/// The most timestamps that the events of a record use, besides those of its own fields.
+const RECORD_STAMPS_MAX: u64 = 8 * RECORD_NODES_MAX as u64;
 
 impl Attempt<'_> {
     /// Sets whether the removal of a record deletes concurrent writes to it too.
@@ -229,19 +229,19 @@ impl Tree {
                     .next()
                     .is_some_and(|child| possible_holder(&child.home).is_some())
         };
-        let has_value_after = |start: Rank| {
+        let has_value_after = |start: Rank, fields: &[(Rank, &Node)]| {
             fields
                 .iter()
                 .any(|(rank, field)| are_together(start, *rank) && is_value(field))
         };
-        let Some(&(first, _)) = fields.first() else {
+        let Some((&(first, _), others)) = fields.split_first() else {
             return false;
         };
         match created(bag) {
-            Some(own) if are_together(first, own) => false,
-            Some(own) if are_together(own, first) => has_value_after(own),
+            Some(own) if first < own && are_together(first, own) => false,
+            Some(own) if are_together(own, first) => has_value_after(own, &fields),
             // A Move has replaced the Create, or the bag has replaced a value.
-            _ => has_value_after(first),
+            _ => has_value_after(first, others),
         }
     }
 }
@@ -265,10 +265,11 @@ fn created(node: &Node) -> Option<Rank> {
         .min()
 }
 
-/// Whether `later` may follow `first` in one transaction, whose events have consecutive timestamps.
+/// Whether `later` may be `first`, or follow it in one transaction. The parts of a transaction's events have consecutive
+/// timestamps.
 fn are_together(first: Rank, later: Rank) -> bool {
-    first < later
-        && first.dot().feed == later.dot().feed
-        && later.dot().seq.checked_sub(first.dot().seq)
-            == Some(later.stamp.to_bits() - first.stamp.to_bits())
+    let Some([stamps, events]) = later.minus(&first).filter(|_| first <= later) else {
+        return false;
+    };
+    stamps == events || stamps.cast_unsigned() <= RECORD_STAMPS_MAX
 }

@@ -57,7 +57,7 @@ impl Default for Link {
 }
 
 /// The neighbours of a bag node in the list of its bag's children.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Siblings {
     pub(crate) previous: Link,
     pub(crate) next: Link,
@@ -96,7 +96,10 @@ impl Rare {
 /// The content of a bag.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inside {
-    /// The head of the linked list of all children, dead or alive.
+    /// The head of the linked list of the fields that came with the bag, dead or alive. They have a list of their own, so
+    /// that linking another child changes none of them.
+    pub(crate) first_field: Link,
+    /// The head of the linked list of all other children, dead or alive.
     pub(crate) first: Link,
     /// The visible children, in order.
     pub(crate) order: Order,
@@ -109,6 +112,12 @@ pub(crate) struct Inside {
     pub(crate) is_shadowing: bool,
     /// The living children that were shares at the last `look`. `None`: there were none.
     pub(crate) shares: Option<Arc<BTreeMap<NodeId, ShareLabel>>>,
+}
+
+impl Inside {
+    pub(crate) fn is_childless(&self) -> bool {
+        [self.first_field, self.first] == [Link::default(); 2]
+    }
 }
 
 /// The visible state of a bag node at the last `look`; the rest of its view is derived from its events.
@@ -223,11 +232,12 @@ impl Node {
         others.map(|rank| (None, rank)).chain(writes)
     }
 
-    /// Whether an event directly follows a Create of the bag node in its feed, as the Write of its first value does.
+    /// Whether an event is a Create of the bag node or directly follows one in its feed, as the Write of its first value
+    /// does.
     pub(crate) fn is_created_with(&self, event: &Rank) -> bool {
         let event = event.dot();
         let mut creates = self.origin.assertions().iter().map(Rank::dot);
-        creates.any(|create| create.feed == event.feed && create.seq + 1 == event.seq)
+        creates.any(|create| create.feed == event.feed && (create.seq..=create.seq + 1).contains(&event.seq))
     }
 
     /// Whether there was ever a Move of this bag node, with or without effect.

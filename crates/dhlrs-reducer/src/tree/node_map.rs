@@ -4,15 +4,17 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::HomePath;
+use dhlrs_feed::{HomePath, RecordField};
 use hashbrown::hash_table::{Entry, HashTable};
 use serde::ser::{Error, SerializeMap};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
+use crate::log::rank::Rank;
+use crate::tree::field_page::Stage;
 use crate::tree::new_slots::{Young, hash};
 use crate::tree::node::{Link, Node, Siblings};
-use crate::tree::pages::Pages;
+use crate::tree::pages::{FieldSlots, Pages};
 
 /// The maximum number of entries that [`NodeMap::age`] leaves in the index of new bag nodes.
 const YOUNG_NODES_MAX: usize = 4096;
@@ -32,7 +34,9 @@ pub(crate) struct NodeMap {
     /// The bag nodes of an image that is being loaded.
     unindexed: Vec<Hashed>,
     pub(crate) pages: Pages,
-    /// Storage slots without a bag node.
+    /// The number of bag nodes.
+    len: usize,
+    /// The storage slots for the next bag nodes.
     free: Vec<u32>,
     /// Whether a bag node's original parent bag may be missing or newer than the node. This happens when compaction
     /// drops the original parent bag of a moved node.
@@ -60,8 +64,13 @@ impl Hashed {
 }
 
 impl NodeMap {
-    pub(crate) fn len(&self) -> usize {
-        self.pages.slots() as usize - self.free.len()
+    pub(crate) const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether the original parent bag of each bag node is known. An unknown bag then has no known child.
+    pub(crate) const fn knows_homes(&self) -> bool {
+        !self.may_lack_homes
     }
 
     #[inline]
@@ -133,7 +142,11 @@ impl NodeMap {
 
     #[inline]
     pub(crate) fn id_at(&self, slot: u32) -> Option<NodeId> {
-        self.at(slot).map(|node| node.home.id())
+        self.pages.id(slot)
+    }
+
+    pub(crate) fn ids_at(&self, fields: &FieldSlots) -> impl Iterator<Item = NodeId> {
+        fields.iter().filter_map(|slot| self.id_at(slot))
     }
 
     /// The bag node in a storage slot.
@@ -141,7 +154,7 @@ impl NodeMap {
         self.pages.get(slot)
     }
 
-    /// Returns the bag node in a storage slot. Until a node is removed, the slots are in the order of insertion.
+    /// Returns the bag node in a storage slot, and unpacks its page for good.
     pub(crate) fn at_mut(&mut self, slot: u32) -> Option<&mut Node> {
         self.pages.get_mut(slot)?.as_mut()
     }
@@ -168,12 +181,12 @@ impl NodeMap {
         }
     }
 
-    /// Reserves capacity for the given bag nodes that are new. The tight loop lets cache misses overlap, and warms that
-    /// part of the index for later lookups.
-    pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
+    /// Reserves capacity for the given bag nodes that are new, each with a number of fields. The tight loop lets cache
+    /// misses overlap, and warms that part of the index for later lookups.
+    pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = (&'a HomePath, usize)>) {
         // The children of a new bag need no look-up. A wrong count costs only time.
         let mut new_bag = None;
-        let new = homes.filter(|home| {
+        let new = homes.filter(|(home, _)| {
             if new_bag.is_some() && home.home().map(|(bag, _)| bag.id()) == new_bag {
                 return true;
             }
@@ -181,7 +194,7 @@ impl NodeMap {
             new_bag = is_new.then(|| home.id());
             is_new
         });
-        let new = new.count();
+        let new: usize = new.map(|(_, fields)| 1 + fields).sum();
         if new > 0 {
             Arc::make_mut(&mut self.young).reserve(new);
         }
@@ -213,8 +226,53 @@ impl NodeMap {
             entry.ok()?.remove();
         }
         self.may_lack_homes = true;
-        self.free.push(slot);
-        self.pages.get_mut(slot)?.take()
+        self.len -= 1;
+        let node = self.pages.get_mut(slot)?.take();
+        if !self.pages.release(slot) {
+            self.free.push(slot);
+        }
+        node
+    }
+
+    /// Adds the fields of a Record event to its bag. Neither the bag nor a field may have been known before the event.
+    pub(crate) fn add_fields(
+        &mut self,
+        bag: NodeId,
+        rank: Rank,
+        fields: &[RecordField],
+    ) -> Option<FieldSlots> {
+        let (home, slots) = self.link_fields(self.slot(&bag)?, rank, fields, Stage::Dead)?;
+        let young = Arc::make_mut(&mut self.young);
+        for (field, slot) in fields.iter().zip(slots.iter()) {
+            young.insert(home.child_id(&field.label), slot);
+        }
+        Some(slots)
+    }
+
+    /// Like [`NodeMap::load`], for visible fields. The bag must have no children yet.
+    pub(crate) fn load_fields(&mut self, bag: u32, rank: Rank, fields: &[RecordField]) -> Option<()> {
+        let (home, slots) = self.link_fields(bag, rank, fields, Stage::Shown)?;
+        let ids = fields.iter().map(|field| home.child_id(&field.label));
+        let hashed = ids.zip(slots.iter()).map(|(id, slot)| Hashed::new(&id, slot));
+        self.unindexed.extend(hashed);
+        let bag = self.at_mut(bag)?;
+        bag.living_children = slots.len();
+        bag.inside_mut().order.extend(slots.iter());
+        Some(())
+    }
+
+    fn link_fields(
+        &mut self,
+        bag: u32,
+        rank: Rank,
+        fields: &[RecordField],
+        stage: Stage,
+    ) -> Option<(HomePath, FieldSlots)> {
+        let home = self.at(bag)?.home.clone();
+        let slots = self.pages.add_fields((&home, rank), fields, stage);
+        self.len += fields.len();
+        self.at_mut(bag)?.inside_mut().first_field = Link(slots.iter().next()?);
+        Some((home, slots))
     }
 
     /// Adds a child to the bag in storage slot `bag`, and returns the child's slot. The child cannot be looked up by id
@@ -236,6 +294,7 @@ impl NodeMap {
     }
 
     fn free_slot(&mut self) -> u32 {
+        self.len += 1;
         self.free.pop().unwrap_or_else(|| {
             let first = self.pages.slots();
             self.pages.grow();
@@ -319,9 +378,21 @@ impl NodeMap {
         &'a self,
         bag: &Node,
     ) -> impl Iterator<Item = &'a Node> + Clone + use<'a> {
-        let linked = |link: Link| self.pages.get(link.0);
-        let first = bag.inside().and_then(|inside| linked(inside.first));
-        std::iter::successors(first, move |child| linked(child.siblings.next))
+        let fields = self.linked(bag.inside().map(|inside| inside.first_field));
+        fields.chain(self.other_children(bag))
+    }
+
+    /// The children of a bag, dead or alive, besides the fields that came with it.
+    pub(crate) fn other_children<'a>(
+        &'a self,
+        bag: &Node,
+    ) -> impl Iterator<Item = &'a Node> + Clone + use<'a> {
+        self.linked(bag.inside().map(|inside| inside.first))
+    }
+
+    fn linked(&self, first: Option<Link>) -> impl Iterator<Item = &Node> + Clone {
+        let first = first.and_then(|link| self.at(link.0));
+        std::iter::successors(first, |child| self.at(child.siblings.next.0))
     }
 
     /// The ids of [`NodeMap::children`].
@@ -354,10 +425,12 @@ impl NodeMap {
             previous.siblings.next = next;
         } else {
             let slot = self.slot(&child)?;
-            let first = &mut self.get_mut(&bag)?.inside_mut().first;
+            let inside = self.get_mut(&bag)?.inside_mut();
             // A bag node whose parent was unknown was never linked into a child list.
-            if first.0 == slot {
-                *first = next;
+            for first in [&mut inside.first_field, &mut inside.first] {
+                if first.0 == slot {
+                    *first = next;
+                }
             }
         }
         Some(())

@@ -64,6 +64,7 @@ struct Encoded<'a> {
 #[derive(Serialize, Deserialize)]
 struct EncodedBag {
     living_children: u32,
+    first_field: i32,
     first: i32,
     /// The distance of each visible child from the previous one.
     order: Vec<i32>,
@@ -173,6 +174,7 @@ impl PackedPage {
         if let Some(bag) = encoded.bag {
             node.living_children = bag.living_children;
             let inside = node.inside_mut();
+            inside.first_field = link(slot, bag.first_field);
             inside.first = link(slot, bag.first);
             let mut child = slot;
             inside.order.extend(bag.order.into_iter().map(|distance| {
@@ -231,6 +233,7 @@ impl Packer {
                 });
                 Some(EncodedBag {
                     living_children: node.living_children,
+                    first_field: distance(slot, inside.first_field),
                     first: distance(slot, inside.first),
                     order: order.collect(),
                 })

@@ -4,9 +4,14 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use dhlrs_bag::NodeId;
+use dhlrs_feed::{HomePath, RecordField};
+use smallvec::SmallVec;
 use triomphe::{Arc, UniqueArc};
 
-use crate::tree::node::Node;
+use crate::log::rank::Rank;
+use crate::tree::field_page::{FieldPage, Shapes, Stage};
+use crate::tree::node::{Link, Node, Siblings};
 use crate::tree::packed_page::{Nodes, PAGE, PackedPage};
 
 /// Whether each step packs all pages. The tests must also pass that way.
@@ -24,13 +29,42 @@ pub(crate) struct Pages {
     unpacked: AtomicUsize,
     /// The page at which packing continues. Pages take turns, so an access has nothing to record.
     hand: usize,
+    /// The numbers of the pages that were made for fields, and are empty again.
+    spare: Vec<usize>,
+    shapes: Shapes,
 }
 
-// Invariant: at least one form is set. A read unpacks the page only for this clone of the list.
-#[derive(Clone, Debug)]
+// A page without either form is empty. A read unpacks the page only for this clone of the list.
+#[derive(Clone, Debug, Default)]
 struct Page {
     nodes: OnceLock<Arc<Nodes>>,
-    packed: Option<Arc<PackedPage>>,
+    packed: Option<Packed>,
+    /// Whether the page was made for the fields of a record. Its slots are then reused only all together.
+    is_for_fields: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Packed {
+    Nodes(Arc<PackedPage>),
+    Fields(Arc<FieldPage>, Stage),
+}
+
+/// The slots of the fields of one record, in their order.
+#[derive(Clone, Debug)]
+pub(crate) struct FieldSlots {
+    pages: SmallVec<[usize; 1]>,
+    len: u32,
+}
+
+impl FieldSlots {
+    pub(crate) const fn len(&self) -> u32 {
+        self.len
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
+        let slots = self.pages.iter().copied().flat_map(slots_of);
+        slots.take(self.len as usize)
+    }
 }
 
 impl Pages {
@@ -43,9 +77,94 @@ impl Pages {
     pub(crate) fn grow(&mut self) {
         self.pages.push(Page {
             nodes: Arc::new([const { None }; PAGE]).into(),
-            packed: None,
+            ..Page::default()
         });
         *self.unpacked.get_mut() += 1;
+    }
+
+    /// Stores the fields of a record in pages of their own, linked in their order.
+    pub(crate) fn add_fields(
+        &mut self,
+        (record, rank): (&HomePath, Rank),
+        fields: &[RecordField],
+        stage: Stage,
+    ) -> FieldSlots {
+        let pages = SmallVec::<[usize; 1]>::from_iter(fields.chunks(PAGE).map(|_| {
+            self.spare.pop().unwrap_or_else(|| {
+                self.pages.push(Page::default());
+                self.pages.len() - 1
+            })
+        }));
+        for (at, fields) in fields.chunks(PAGE).enumerate() {
+            let previous = at.checked_sub(1).map(|at| slots_of(pages[at]).end - 1);
+            let next = pages.get(at + 1).map(|page| slots_of(*page).start);
+            let page = FieldPage {
+                record: record.clone(),
+                rank,
+                shape: self.shapes.of(fields),
+                values: fields.iter().map(|field| field.value.clone()).collect(),
+                around: Siblings {
+                    previous: previous.map(Link).unwrap_or_default(),
+                    next: next.map(Link).unwrap_or_default(),
+                },
+            };
+            self.replace(pages[at], Some(Packed::Fields(Arc::new(page), stage)));
+        }
+        let len = fields.len() as u32;
+        FieldSlots { pages, len }
+    }
+
+    /// Gives all fields of a record another stage. Returns `false` and changes nothing if one of them was modified.
+    pub(crate) fn advance(&mut self, fields: &FieldSlots, stage: Stage) -> bool {
+        let is_intact = |number: &usize| matches!(self.pages[*number].packed, Some(Packed::Fields(..)));
+        if !fields.pages.iter().all(is_intact) {
+            return false;
+        }
+        for number in &fields.pages {
+            if let Some(Packed::Fields(page, _)) = self.pages[*number].packed.take() {
+                self.replace(*number, Some(Packed::Fields(page, stage)));
+            }
+        }
+        true
+    }
+
+    /// Takes a slot that has become empty. Returns `false` if the slot can be reused alone.
+    pub(crate) fn release(&mut self, slot: u32) -> bool {
+        let number = slot as usize / PAGE;
+        let is_for_fields = self.pages[number].is_for_fields;
+        if is_for_fields && slots_of(number).all(|slot| self.get(slot).is_none()) {
+            self.replace(number, None);
+            self.spare.push(number);
+        }
+        is_for_fields
+    }
+
+    fn replace(&mut self, number: usize, packed: Option<Packed>) {
+        let page = Page {
+            nodes: OnceLock::new(),
+            packed,
+            is_for_fields: true,
+        };
+        let old = std::mem::replace(&mut self.pages[number], page);
+        *self.unpacked.get_mut() -= usize::from(old.nodes.get().is_some());
+    }
+
+    /// Returns the page of a slot, if it holds visible fields that are not modified.
+    pub(crate) fn shown_fields(&self, slot: u32) -> Option<&FieldPage> {
+        match &self.pages.get(slot as usize / PAGE)?.packed {
+            Some(Packed::Fields(page, Stage::Shown)) => Some(page),
+            _ => None,
+        }
+    }
+
+    /// Returns the id of the bag node in a slot. Unpacks no fields.
+    #[inline]
+    pub(crate) fn id(&self, slot: u32) -> Option<NodeId> {
+        let page = self.pages.get(slot as usize / PAGE)?;
+        match &page.packed {
+            Some(Packed::Fields(fields, _)) if page.nodes.get().is_none() => fields.id(slot),
+            _ => self.get(slot).map(|node| node.home.id()),
+        }
     }
 
     /// Unpacks the slot's page, if necessary.
@@ -89,17 +208,16 @@ impl Pages {
             let unpacked = unpacked
                 .into_iter()
                 .flat_map(|nodes| nodes.iter().flatten());
-            unpacked.chain(page.packed.iter().flat_map(|packed| packed.whole_nodes()))
+            unpacked.chain(page.packed_nodes().into_iter().flat_map(PackedPage::whole_nodes))
         });
         candidates.filter(|node| !node.is_plain())
     }
 
     pub(crate) fn with_attributes(&self) -> impl Iterator<Item = Cow<'_, Node>> {
-        let may_have = |number: &usize| {
-            self.pages[*number]
-                .packed
-                .as_ref()
-                .is_none_or(|packed| packed.has_attributes)
+        let may_have = |number: &usize| match &self.pages[*number].packed {
+            Some(Packed::Nodes(packed)) => packed.has_attributes,
+            Some(Packed::Fields(..)) => false,
+            None => true,
         };
         let slots = (0..self.pages.len()).filter(may_have).flat_map(slots_of);
         slots
@@ -153,7 +271,7 @@ impl Pages {
             if let Some(nodes) = page.nodes.take() {
                 let first = slots_of(self.hand).start;
                 page.packed
-                    .get_or_insert_with(|| Arc::new(PackedPage::of(&nodes, first)));
+                    .get_or_insert_with(|| Packed::Nodes(Arc::new(PackedPage::of(&nodes, first))));
                 *unpacked -= 1;
             }
         }
@@ -172,6 +290,8 @@ impl Clone for Pages {
             pages,
             unpacked: unpacked.into(),
             hand: self.hand,
+            spare: self.spare.clone(),
+            shapes: self.shapes.clone(),
         }
     }
 }
@@ -195,11 +315,37 @@ impl Page {
         })
     }
 
+    fn packed_nodes(&self) -> Option<&PackedPage> {
+        match &self.packed {
+            Some(Packed::Nodes(packed)) => Some(packed),
+            _ => None,
+        }
+    }
+
     fn is_same(&self, other: &Self) -> bool {
         let nodes = self.nodes.get().zip(other.nodes.get());
         let packed = self.packed.as_ref().zip(other.packed.as_ref());
         nodes.is_some_and(|(ours, other)| Arc::ptr_eq(ours, other))
             || packed.is_some_and(|(ours, other)| ours.is_same(other))
+    }
+}
+
+impl Packed {
+    fn node(&self, slot: u32) -> Option<Cow<'_, Node>> {
+        match self {
+            Self::Nodes(page) => page.node(slot),
+            Self::Fields(page, stage) => page.node(slot, *stage).map(Cow::Owned),
+        }
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Nodes(ours), Self::Nodes(other)) => ours.is_same(other),
+            (Self::Fields(ours, our_stage), Self::Fields(other, stage)) => {
+                our_stage == stage && (Arc::ptr_eq(ours, other) || ours == other)
+            }
+            _ => false,
+        }
     }
 }
 

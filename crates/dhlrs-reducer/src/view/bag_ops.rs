@@ -389,6 +389,15 @@ impl<'a> Showing<'a> {
             if rows.len() == BRANCH_NODES_MAX || usize::from(depth) == DEPTH_MAX {
                 return None;
             }
+            if let Some(fields) = tree.nodes.pages.shown_fields(slot) {
+                let (label, value) = fields.field(slot)?;
+                ids.push(fields.id(slot)?);
+                rows.push(Row {
+                    value: Some(value.clone()),
+                    ..Row::bag(depth, label.clone())
+                });
+                continue;
+            }
             let node = tree.nodes.at(slot).filter(|node| node.shows.is_shown)?;
             let id = node.home.id();
             ids.push(id);
@@ -505,7 +514,19 @@ impl<'a> Showing<'a> {
         };
         self.apply_with_rows(&insert, &ids);
         self.covered.insert(id);
+        if !is_whole && self.changes.has_new_fields {
+            self.insert_unlisted_fields(id);
+        }
         is_whole
+    }
+
+    /// Inserts the fields of a new record that the changes omit.
+    fn insert_unlisted_fields(&mut self, record: NodeId) {
+        for id in self.reducer.children(record) {
+            if self.change(id).is_none() && self.bag.node_by_id(id).is_none() {
+                self.insert_one(id, false);
+            }
+        }
     }
 
     /// Writes the changed value and attributes of a bag node that was there before.

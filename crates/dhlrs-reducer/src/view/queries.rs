@@ -104,6 +104,12 @@ impl Reducer {
         Some((node.parent()?, node.label()?))
     }
 
+    /// Whether certainly no event has concerned a bag node or its children.
+    pub(crate) fn is_untouched(&self, home: &HomePath) -> bool {
+        let nodes = &self.head.tree.nodes;
+        nodes.knows_homes() && nodes.find(home).is_none()
+    }
+
     /// The order key of a visible bag node.
     pub(crate) fn order_key(&self, id: NodeId) -> Option<&OrderKey> {
         self.head.tree.nodes.get(&id)?.place().0

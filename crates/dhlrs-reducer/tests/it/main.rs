@@ -18,6 +18,7 @@ mod past;
 mod planted_faults;
 mod policies;
 mod random_histories;
+mod record_events;
 mod released_hashes;
 mod scenarios;
 mod scene;

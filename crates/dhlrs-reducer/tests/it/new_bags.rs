@@ -23,13 +23,13 @@ fn create(at: &str, digit: u8) -> TreeOp {
 }
 
 #[test]
-fn changes_list_a_new_bag_with_its_leaves_and_show_it_as_one_insert() {
+fn changes_list_a_new_bag_without_its_fields_and_show_it_as_one_insert() {
     let mut writer = Writer::new();
     let leaves = (0..100_i64).map(|n| Row::value(0, label(&format!("r{n}")), n));
     writer.edit(Edit::set(path("list"), Branch::from_rows(leaves).unwrap()));
     let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
     let changes = reducer.reduce(writer.events.clone(), [], NOW_MS);
-    assert_eq!(changes.nodes.len(), 101);
+    assert_eq!(changes.nodes.len(), 1);
     assert!(changes.has_several());
     assert_eq!(reducer.show(&changes, &mut bag, 1).len(), 1);
     assert!(*bag == *writer.bag);

@@ -16,8 +16,10 @@ const STEPS: usize = 90;
 const HISTORIES: u64 = 40;
 /// Of either kind; together 10,000.
 const HISTORIES_OF_MANY: u64 = 5_000;
-/// The first seed whose authors replace values whole.
+/// The bit of a seed whose authors replace values whole.
 const REPLACING: u64 = 1 << 32;
+/// The bit of a seed whose authors write Record events.
+const RECORDS: u64 = 1 << 33;
 
 fn seeds() -> std::ops::Range<u64> {
     #[expect(
@@ -104,7 +106,8 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
 
 pub(crate) fn run(seed: u64, is_rooted: bool, plant: fn(Reducer) -> Reducer) {
     let mut sim = Sim::new(seed, is_rooted, plant);
-    sim.replaces = seed >= REPLACING;
+    sim.replaces = seed & REPLACING != 0;
+    sim.writes_records = seed & RECORDS != 0;
     let mut checkpoints: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
     for step in 0..STEPS {
         sim.step();
@@ -188,6 +191,22 @@ fn of_stores_with_a_root() {
 #[test]
 fn of_stores_with_replacements() {
     seeds().for_each(|seed| run(REPLACING + seed, seed % 2 == 0, |reducer| reducer));
+}
+
+fn run_with_records(seed: u64) {
+    let replacing = if seed % 4 < 2 { REPLACING } else { 0 };
+    run(RECORDS + replacing + seed, seed % 2 == 0, |reducer| reducer);
+}
+
+#[test]
+fn of_stores_with_records() {
+    seeds().for_each(run_with_records);
+}
+
+#[test]
+#[ignore = "takes minutes without optimisation; `cargo xtask test --only random` runs it"]
+fn many_of_stores_with_records() {
+    (HISTORIES..HISTORIES + HISTORIES_OF_MANY).for_each(run_with_records);
 }
 
 #[test]

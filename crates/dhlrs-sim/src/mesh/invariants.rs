@@ -194,6 +194,10 @@ impl Drafts {
                 Payload::Tree(TreeOp::Write { value, .. }) => {
                     drafts.set.extend(value.as_text().map(str::to_owned));
                 }
+                Payload::Tree(TreeOp::Record { fields, .. }) => {
+                    let texts = fields.iter().filter_map(|field| field.value.as_text());
+                    drafts.set.extend(texts.map(str::to_owned));
+                }
                 Payload::Tree(TreeOp::Remove { node, .. }) => {
                     if let Some((_, HomeStep::Labelled { label, .. })) = node.home() {
                         drafts.removed.insert(label.to_string());

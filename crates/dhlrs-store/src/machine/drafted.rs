@@ -1,10 +1,11 @@
 //! A preview of the drafts of a replica. The preview needs no write permission, so it also works on a revoked replica.
 
 use dhlrs_bag::{Bag, BranchBuilder, Content, Edit};
-use dhlrs_feed::{Cell, Payload, TreeOp};
+use dhlrs_feed::{Cell, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 
+use crate::kinds::replicated::drafts::returned::op_of;
 use crate::kinds::replicated::queries::event_row::path_of;
 use crate::machine::Store;
 
@@ -17,11 +18,10 @@ impl Store {
         let mut drafted = Bag::from(present.snapshot());
         let mut events = Vec::from_iter(self.own_draft_events());
         events.sort_by_key(|event| (event.stamp, event.dot));
-        for event in events {
-            if let Payload::Tree(op) = &event.payload
-                && Reducer::as_share(op.node()).is_none()
+        for op in events.into_iter().filter_map(op_of).flat_map(TreeOp::parts) {
+            if Reducer::as_share(op.node()).is_none()
                 && let Ok(path) = path_of(present, op.node()).parse()
-                && let Some(edit) = edit_of(&drafted, op, path)
+                && let Some(edit) = edit_of(&drafted, &op, path)
             {
                 // A draft can remove a bag node that is gone already.
                 _ = drafted.edit(edit);
@@ -41,7 +41,7 @@ fn edit_of(drafted: &Bag, op: &TreeOp, path: Path<'static>) -> Option<Edit> {
     };
     Some(match op {
         TreeOp::Create { .. } if drafted.node(&path).is_some() => return None,
-        TreeOp::Create { .. } | TreeOp::Clear { .. } => {
+        TreeOp::Create { .. } | TreeOp::Clear { .. } | TreeOp::Record { .. } => {
             set(path, BranchBuilder::new().finish().into())
         }
         TreeOp::Write { cell, value, .. } => match cell {

@@ -40,7 +40,7 @@ pub(crate) fn forked() -> Mesh {
 
 /// The first of three replicas was cloned while it ran, so that these edits are void. The third one has written `meanwhile`
 /// without knowing of them.
-fn withdrawn(
+pub(crate) fn withdrawn(
     before: &[GuardedEdit],
     writes: Vec<Vec<GuardedEdit>>,
     meanwhile: Option<GuardedEdit>,

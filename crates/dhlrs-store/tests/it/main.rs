@@ -58,6 +58,7 @@ mod processes;
 mod promises;
 mod publications;
 mod queries;
+mod record_history;
 mod reactive_tree;
 mod read_again;
 mod reads;

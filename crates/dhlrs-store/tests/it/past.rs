@@ -36,7 +36,7 @@ pub(crate) fn all(bench: &mut Bench, at: &str) -> Vec<EventRow> {
     history(bench, at, None, limit).rows
 }
 
-fn told(rows: &[EventRow]) -> Vec<String> {
+pub(crate) fn told(rows: &[EventRow]) -> Vec<String> {
     rows.iter()
         .map(|row| {
             let value = row.value.as_ref().map(ToString::to_string);

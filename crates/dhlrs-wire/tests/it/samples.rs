@@ -231,7 +231,7 @@ fn requests() -> Vec<Request> {
         Request::Feeds {
             after: Some(feed()),
         },
-        Request::Drafts(DraftsRequest::List { after: Some(dot()) }),
+        Request::Drafts(DraftsRequest::List { after: Some(cursor()) }),
         Request::Drafts(DraftsRequest::Apply { newer: true }),
         Request::Drafts(DraftsRequest::Drop),
         Request::History(Box::new(HistoryRequest {
@@ -480,7 +480,7 @@ fn replies() -> Vec<Reply> {
                 event: event_row(EventAction::Set),
                 cause,
             }],
-            next: Some(dot()),
+            next: Some(cursor()),
         }))
     }));
     replies.extend(event_rows().into_iter().map(|row| {

@@ -6,7 +6,7 @@ use dhlrs_bag::{Bag, Label, List, Name, Value};
 use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp};
 use dhlrs_feed::{
     Capability, Cell, CloseReason, ControlRecord, FeedEnd, FeedId, HomePath, HomeStep,
-    OnConcurrentWrite, Operations, OrderKey, Payload, TreeOp,
+    OnConcurrentWrite, Operations, OrderKey, Payload, RecordField, RecordFields, TreeOp,
 };
 use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
@@ -27,6 +27,8 @@ pub(crate) struct Sim {
     moves_more: bool,
     /// Whether authors also replace values whole, and convert lists of scalars.
     pub(crate) replaces: bool,
+    /// Whether authors also write Record events.
+    pub(crate) writes_records: bool,
     plant: fn(Reducer) -> Reducer,
 }
 
@@ -47,6 +49,7 @@ impl Sim {
             values: 0,
             moves_more,
             replaces: false,
+            writes_records: false,
             plant,
         };
         if is_rooted {
@@ -389,6 +392,9 @@ impl Sim {
         };
         let node = self.node(n);
         let order = self.order();
+        if self.writes_records && self.random.one_in(3) {
+            return self.record_ops(node, order, unseen);
+        }
         if self.replaces && self.random.one_in(2) {
             return self.replacing_ops(node, order, unseen);
         }
@@ -438,6 +444,44 @@ impl Sim {
                 vec![clear, TreeOp::Create { node, order }, write]
             }
         }
+    }
+
+    /// Most creation paths are soon known, so a record often takes another incarnation.
+    fn record_ops(&mut self, old: HomePath, order: OrderKey, unseen: OnConcurrentWrite) -> Vec<TreeOp> {
+        let mut ops = Vec::new();
+        let mut node = old.clone();
+        if let Some((bag, HomeStep::Labelled { label, .. })) = old.home()
+            && !self.random.one_in(3)
+        {
+            let lowest = if self.replaces && self.random.one_in(2) { 1 << 31 } else { 1 };
+            node = bag.child(label.clone(), lowest + self.random.below(9) as u32).unwrap();
+            ops.push(TreeOp::Remove { node: old, unseen });
+        }
+        let mut labels = Vec::from(["a", "b", "c"].map(str::to_owned));
+        self.random.shuffle(&mut labels);
+        labels.truncate(1 + self.random.below(3));
+        if self.random.one_in(12) {
+            labels.extend((0..22).map(|number| format!("f{number}")));
+            self.random.shuffle(&mut labels);
+        }
+        let mut position = 0;
+        let fields = labels.iter().map(|label| {
+            position += 1 + self.random.below(2) as u16;
+            self.values += 1;
+            RecordField {
+                position: position - 1,
+                label: Label::new(label).unwrap(),
+                value: self.values.into(),
+            }
+        });
+        let fields = RecordFields::new(fields.collect()).unwrap();
+        let inner = node.child(self.label(), self.random.below(2) as u32).unwrap();
+        ops.push(TreeOp::Record { node, order, fields: fields.clone() });
+        if self.random.one_in(4) {
+            let order = self.order();
+            ops.push(TreeOp::Record { node: inner, order, fields });
+        }
+        ops
     }
 
     fn replacing_ops(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp};
 use dhlrs_feed::{
-    Capability, ControlRecord, Dep, Epoch, Event, EventDot, EventId, FeedId, Operations, Payload,
+    Capability, Cell, ControlRecord, Dep, Epoch, Event, EventDot, EventId, FeedId, Operations, OrderKey, Payload,
     TreeOp,
 };
 
@@ -241,21 +241,19 @@ impl Admission<'_> {
                 is_void |= event.stamp == Stamp::ZERO;
                 siblings.insert(*dot);
                 let Payload::Tree(op) = &event.payload else {
-                    judged.push((*dot, event.stamp, None));
+                    judged.push((*dot, event.stamp, Vec::new()));
                     continue;
                 };
-                is_void |= !op.is_well_formed() || !may_write(&capability, op);
-                judged.push((
-                    *dot,
-                    event.stamp,
-                    Some(Admitted {
-                        dot: *dot,
-                        stamp: event.stamp,
-                        op: op.clone(),
-                        past,
-                        capability,
-                    }),
-                ));
+                let ops = expanded(op);
+                is_void |= ops.iter().any(|op| !op.is_well_formed() || !may_write(&capability, op));
+                let events = ops.into_iter().map(|op| Admitted {
+                    dot: *dot,
+                    stamp: event.stamp,
+                    op,
+                    past: past.clone(),
+                    capability: capability.clone(),
+                });
+                judged.push((*dot, event.stamp, events.collect()));
             }
             if !is_void {
                 for (dot, stamp, event) in judged {
@@ -268,6 +266,36 @@ impl Admission<'_> {
     }
 }
 
+/// A Record is a Create of its bag, and a Create and a Write of each field.
+fn expanded(op: &TreeOp) -> Vec<TreeOp> {
+    let TreeOp::Record {
+        node,
+        order,
+        fields,
+    } = op.clone()
+    else {
+        return vec![op.clone()];
+    };
+    let mut ops = vec![TreeOp::Create {
+        node: node.clone(),
+        order,
+    }];
+    for field in fields.iter() {
+        let node = node.child(field.label.clone(), 0).unwrap();
+        let append = |last: Option<OrderKey>, _| OrderKey::between(last.as_ref(), None).ok();
+        ops.push(TreeOp::Create {
+            node: node.clone(),
+            order: (0..=field.position).fold(None, append).unwrap(),
+        });
+        ops.push(TreeOp::Write {
+            node,
+            cell: Cell::Scalar,
+            value: field.value.clone(),
+        });
+    }
+    ops
+}
+
 fn may_write(capability: &Capability, op: &TreeOp) -> bool {
     let prefix = &capability.prefix;
     let operation = match op {
@@ -278,6 +306,7 @@ fn may_write(capability: &Capability, op: &TreeOp) -> bool {
         TreeOp::Reorder { .. } => Operations::REORDER,
         TreeOp::Remove { .. } => Operations::REMOVE,
         TreeOp::Clear { .. } => Operations::CLEAR,
+        TreeOp::Record { .. } => unreachable!("a Record is expanded first"),
     };
     let depth = match op {
         TreeOp::Move { node, parent, .. } => node.depth().max(parent.depth() + 1),

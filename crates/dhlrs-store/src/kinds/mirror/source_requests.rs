@@ -2,7 +2,6 @@
 
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_path::Path;
 use dhlrs_wire::{
     Answer, ChangedRow, ChangesAnswer, ChangesPage, Incarnation, Reply, Request, Revision,
 };

@@ -178,7 +178,9 @@ impl Replica {
                 stamp: event.stamp,
                 dot: event.dot,
             };
-            self.appended = Some((self.appended.map_or(last, |(first, _)| first), last));
+            let stamp = event.first_stamp();
+            let first = HistoryCursor { stamp, ..last };
+            self.appended = Some((self.appended.map_or(first, |(first, _)| first), last));
         }
         wrote.written.push(OwnWritten {
             sealed: written.sealed.map(|sealed| sealed.record),
@@ -212,6 +214,15 @@ fn with_deps(
     seen.chain((transactions.into_iter()).map(move |events| (std::mem::take(&mut deps), events)))
 }
 
+/// Returns the timestamp of an event. A history lists each of its parts under a timestamp of its own, so the clock passes
+/// as many.
+pub(crate) fn next_stamp(clock: &mut HybridClock, now: Time, payload: &Payload) -> Stamp {
+    let first = clock.next(now).to_bits();
+    let last = Stamp::from_bits(first.saturating_add(payload.part_count() as u64 - 1));
+    clock.raise(last);
+    last
+}
+
 /// Returns the timestamped events of one transaction. The first event lists the dependencies.
 fn stamped(
     clock: &mut HybridClock,
@@ -219,7 +230,9 @@ fn stamped(
     mut deps: Vec<Dep>,
     transaction: Vec<Payload>,
 ) -> impl Iterator<Item = NewEvent> + use<> {
-    let stamps: SmallVec<[Stamp; 2]> = transaction.iter().map(|_| clock.next(now)).collect();
+    let stamps: SmallVec<[Stamp; 2]> = (transaction.iter())
+        .map(|payload| next_stamp(clock, now, payload))
+        .collect();
     let events = transaction.into_iter().enumerate();
     events.map(move |(at, payload)| NewEvent {
         stamp: stamps[at],

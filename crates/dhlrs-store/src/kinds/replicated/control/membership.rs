@@ -3,7 +3,7 @@
 
 use dhlrs_bag::Bag;
 use dhlrs_feed::{
-    Capability, CloseReason, Epoch, EventId, FeedId, FeedSet, Grant, Operations, Payload, TreeOp,
+    Capability, CloseReason, Epoch, EventId, FeedId, FeedSet, Grant, HomePath, Operations, Payload, TreeOp,
     bytes_needed,
 };
 use dhlrs_identity::PublicKey;
@@ -269,13 +269,23 @@ pub(crate) fn below(
     if prefix.is_empty() {
         return transactions;
     }
-    let is_on_the_way = |payload: &Payload| match payload {
-        Payload::Tree(TreeOp::Create { node, .. }) => prefix
+    let is_above = |node: &HomePath| {
+        prefix
             .split_at_checked(node.depth())
-            .is_some_and(|(way, below)| !below.is_empty() && node.begins_with(way)),
-        _ => false,
+            .is_some_and(|(way, below)| !below.is_empty() && node.begins_with(way))
     };
-    let kept = transactions.into_iter().map(|mut transaction| {
+    let is_on_the_way = |payload: &Payload| matches!(payload, Payload::Tree(TreeOp::Create { node, .. }) if is_above(node));
+    let kept = transactions.into_iter().map(|whole| {
+        let mut transaction = Vec::with_capacity(whole.len());
+        for payload in whole {
+            match &payload {
+                // The grant may cover a field, but not its record.
+                Payload::Tree(op @ TreeOp::Record { node, .. }) if is_above(node) => {
+                    transaction.extend(op.parts().map(|part| Payload::Tree(part.into_owned())));
+                }
+                _ => transaction.push(payload),
+            }
+        }
         if !transaction.iter().all(is_on_the_way) {
             transaction.retain(|payload| !is_on_the_way(payload));
         }
@@ -290,6 +300,12 @@ pub(crate) fn not_allowed(
     capability: &Capability,
     refused: &Payload,
 ) -> Refusal {
+    let part = match refused {
+        Payload::Tree(op) => (op.parts().map(|part| Payload::Tree(part.into_owned())))
+            .find(|part| !capability.allows(part)),
+        _ => None,
+    };
+    let refused = part.as_ref().unwrap_or(refused);
     let op = match refused {
         Payload::Tree(op) => Some(op.node()),
         _ => None,

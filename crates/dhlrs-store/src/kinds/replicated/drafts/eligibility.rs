@@ -10,6 +10,7 @@ use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::replica::{Draft, DraftId};
+use crate::kinds::replicated::drafts::returned::op_of;
 use crate::kinds::replicated::drafts::withdrawn::Withdrawn;
 use crate::kinds::replicated::queries::event_row::path_of;
 use crate::kinds::replicated::replica::Replica;
@@ -149,8 +150,9 @@ impl Replica {
     ) -> Vec<(DraftId, Option<String>)> {
         let certain = self.drafts.values().filter(|draft| !draft.is_uncertain());
         let events = certain.flat_map(|draft| &draft.events);
-        let made = events.filter_map(|event| match &event.payload {
-            Payload::Tree(TreeOp::Create { node, .. }) => Some(node.id()),
+        let parts = events.filter_map(op_of).flat_map(TreeOp::parts);
+        let made = parts.filter_map(|part| match &*part {
+            TreeOp::Create { node, .. } => Some(node.id()),
             _ => None,
         });
         let mut scales = Scales {

@@ -124,7 +124,7 @@ impl Replica {
     }
 }
 
-fn op_of(event: &Event) -> Option<&TreeOp> {
+pub(crate) fn op_of(event: &Event) -> Option<&TreeOp> {
     match &event.payload {
         Payload::Tree(op) => Some(op),
         _ => None,

@@ -11,6 +11,7 @@ use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::control::membership::{Standing, newest_grant};
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
+use crate::kinds::replicated::writing::next_stamp;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::write::size_limit::Room;
 
@@ -116,7 +117,7 @@ impl Replica {
             next += transaction.len() as u64;
             let events = (first..).zip(transaction).map(|(seq, payload)| Event {
                 dot: Dot::new(feed, seq),
-                stamp: self.clock.next(now),
+                stamp: next_stamp(&mut self.clock, now, &payload),
                 control: self.reducer.control_number(),
                 deps: std::mem::take(&mut deps),
                 following: (next - seq - 1) as u16,
@@ -137,7 +138,8 @@ impl Replica {
 /// Whether these events create a child of a bag node, and do not replace or remove that bag node afterwards.
 fn leaves_children<'a>(payloads: impl Iterator<Item = &'a Payload>, id: NodeId) -> bool {
     payloads.fold(false, |has_children, payload| match payload {
-        Payload::Tree(TreeOp::Create { node, .. }) => {
+        Payload::Tree(TreeOp::Record { node, .. }) if node.id() == id => true,
+        Payload::Tree(TreeOp::Create { node, .. } | TreeOp::Record { node, .. }) => {
             has_children || node.home().is_some_and(|(parent, _)| parent.id() == id)
         }
         Payload::Tree(

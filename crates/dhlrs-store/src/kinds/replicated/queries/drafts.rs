@@ -2,16 +2,16 @@
 
 use dhlrs_bag::Meta;
 use dhlrs_clock::Time;
-use dhlrs_feed::{EventDot, Payload};
+use dhlrs_feed::Payload;
 use dhlrs_wire::{
     Answer, DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest, EventVerdict,
-    FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply,
+    FIRST_SKIPPED_MAX, HistoryCursor, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply,
 };
 
 use crate::durable::record::{RECORD_BYTES_MAX, Record};
 use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::drafts::reapplication::PART_BYTES;
-use crate::kinds::replicated::queries::event_row::event_row;
+use crate::kinds::replicated::queries::event_row::event_rows;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::request::Caller;
 use crate::state::State;
@@ -55,18 +55,26 @@ impl Replicated {
         Ok(Reply::Drafts(Box::new(drafts)))
     }
 
-    fn list_drafts(&self, state: &State, after: Option<EventDot>) -> Drafts {
+    fn list_drafts(&self, state: &State, after: Option<HistoryCursor>) -> Drafts {
         let all = self.replica.drafts.values().flat_map(|draft| {
             let events = draft.saying().map(|event| (draft.why, event));
             events.collect::<Vec<_>>()
         });
-        let mut rest = all.filter(|(_, event)| after.is_none_or(|after| event.dot > after));
+        let is_later = move |dot, stamp| after.is_none_or(|after| (dot, stamp) > (after.dot, after.stamp));
+        let rest = all.filter(|(_, event)| after.is_none_or(|after| event.dot >= after.dot));
+        let rest = rest.flat_map(|(cause, event)| {
+            let is_wanted = move |stamp, _: Option<&_>| is_later(event.dot, stamp);
+            let rows = event_rows(&state.head.bag, event, EventVerdict::Void, is_wanted);
+            rows.map(move |row| (cause, row))
+        });
         let (mut rows, mut bytes, mut next): (Vec<DraftRow>, _, _) = (Vec::new(), 0, None);
-        for (cause, event) in rest.by_ref() {
-            let event = event_row(&state.head.bag, event, EventVerdict::Void);
+        for (cause, event) in rest {
             bytes += event.encoded_bytes();
             if !rows.is_empty() && (rows.len() == DRAFT_ROWS_MAX || bytes > PAGE_BYTES_MAX) {
-                next = rows.last().map(|row| row.event.dot);
+                next = rows.last().map(|row| HistoryCursor {
+                    stamp: row.event.stamp,
+                    dot: row.event.dot,
+                });
                 break;
             }
             rows.push(DraftRow { event, cause });
@@ -175,8 +183,10 @@ impl Replicated {
 }
 
 impl Draft {
+    /// Returns the number of rows under which the draft is listed.
     pub(crate) fn count(&self) -> u64 {
-        self.saying().count() as u64
+        let counts = self.saying().map(|event| event.payload.part_count());
+        counts.sum::<usize>() as u64
     }
 
     /// Returns the encoded events, from which their size and hash are computed.

@@ -1,41 +1,51 @@
 //! Formats events as human-readable rows.
 
 use dhlrs_bag::{Bytes, Tree, Value};
+use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, Event, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_wire::{EVENT_PATH_BYTES_MAX, EventAction, EventRow, EventVerdict};
 
-/// Returns the row for an event, with the current path of its node.
-pub(crate) fn event_row(bag: &Tree, event: &Event, verdict: EventVerdict) -> EventRow {
-    let (action, path, value) = match &event.payload {
-        Payload::Tree(op) => {
-            let (action, value) = of_tree(bag, op);
-            (action, path_of(bag, op.node()), value)
-        }
+/// Returns a row for each of the event's [parts](TreeOp::parts) that is wanted, with the current path of its bag node.
+/// `is_wanted` gets the timestamp of the row, and the bag node if the event has one.
+pub(crate) fn event_rows<'a>(
+    bag: &'a Tree,
+    event: &'a Event,
+    verdict: EventVerdict,
+    is_wanted: impl Fn(Stamp, Option<&HomePath>) -> bool + 'a,
+) -> impl Iterator<Item = EventRow> + 'a {
+    let row = move |stamp, path, (action, value)| EventRow {
+        dot: event.dot,
+        stamp,
+        following: event.following,
+        action,
+        path,
+        value,
+        verdict,
+    };
+    let (op, other) = match &event.payload {
+        Payload::Tree(op) => (Some(op), None),
         Payload::Other { kind, bytes } => {
             let value = match std::str::from_utf8(bytes) {
                 Ok(text) => Value::from(text),
                 Err(_) => Value::Bytes(Bytes::new(bytes)),
             };
             let kind = kind.clone();
-            (EventAction::Emit { kind }, String::new(), Some(value))
+            (None, Some((EventAction::Emit { kind }, Some(value))))
         }
-        Payload::Seen => (EventAction::Seen, String::new(), None),
+        Payload::Seen => (None, Some((EventAction::Seen, None))),
     };
-    EventRow {
-        dot: event.dot,
-        stamp: event.stamp,
-        following: event.following,
-        action,
-        path,
-        value,
-        verdict,
-    }
+    let other = other.filter(|_| is_wanted(event.stamp, None));
+    let stamps = (event.first_stamp().to_bits()..=u64::MAX).map(Stamp::from_bits);
+    let parts = op.into_iter().flat_map(TreeOp::parts).zip(stamps);
+    let wanted = parts.filter(move |(part, stamp)| is_wanted(*stamp, Some(part.node())));
+    let rows = wanted.map(move |(part, stamp)| row(stamp, path_of(bag, part.node()), of_tree(bag, &part)));
+    rows.chain(other.map(|other| row(event.stamp, String::new(), other)))
 }
 
 fn of_tree(bag: &Tree, op: &TreeOp) -> (EventAction, Option<Value>) {
     match op {
-        TreeOp::Create { .. } => (EventAction::Create, None),
+        TreeOp::Create { .. } | TreeOp::Record { .. } => (EventAction::Create, None),
         TreeOp::Write { cell, value, .. } => {
             let action = match cell {
                 Cell::Scalar => EventAction::Set,

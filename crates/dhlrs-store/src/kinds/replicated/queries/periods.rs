@@ -6,14 +6,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use dhlrs_bag::Tree;
+use dhlrs_bag::{Label, Tree};
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{FeedId, HomePath};
+use dhlrs_feed::{FeedId, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_reducer::{Logged, Reducer, Verdict};
 use dhlrs_wire::{EventRow, EventVerdict, HISTORY_ROWS_MAX, PAGE_BYTES_MAX, Refusal};
 
 use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::queries::event_row::event_row;
+use crate::kinds::replicated::queries::event_row::event_rows;
 use crate::kinds::replicated::queries::kept_log::{END, KeptLog};
 use crate::state::State;
 
@@ -87,14 +87,21 @@ impl Periods {
             };
             for event in events.filter(|event| among.is_none_or(|among| among.contains(&event.dot)))
             {
-                let at = Logged::of(&event);
-                found.insert(
-                    at,
-                    match reducer.has_effect(&event) {
-                        true => event_row(tree, &event, EventVerdict::Reduced),
-                        false => event_row(tree, &event, EventVerdict::Void),
-                    },
-                );
+                let (at, dot) = (Logged::of(&event), event.dot);
+                let verdict = if reducer.has_effect(&event) {
+                    EventVerdict::Reduced
+                } else {
+                    EventVerdict::Void
+                };
+                // The history of a field has only its own parts of a Record.
+                let is_field = matches!(&event.payload, Payload::Tree(TreeOp::Record { node: bag, .. }) if bag.depth() < node.depth());
+                let is_wanted = |stamp, part: Option<&HomePath>| {
+                    before.is_none_or(|before| Logged { stamp, dot } < before)
+                        && (!is_field || part.and_then(depth_and_label) == depth_and_label(node))
+                };
+                for row in event_rows(tree, &event, verdict, is_wanted) {
+                    found.insert(Logged { stamp: row.stamp, dot }, row);
+                }
                 if found.floor() >= Some(at) {
                     break;
                 }
@@ -181,6 +188,13 @@ impl Periods {
     }
 }
 
+fn depth_and_label(node: &HomePath) -> Option<(usize, &Label)> {
+    match node.home()? {
+        (_, HomeStep::Labelled { label, .. }) => Some((node.depth(), label)),
+        (_, HomeStep::Anonymous(_)) => None,
+    }
+}
+
 /// Merges the rows of periods, which overlap in their timestamps, and keeps just more than a page.
 #[derive(Default)]
 struct NewestRows {
@@ -243,7 +257,7 @@ impl Period {
                 .reduced_feeds()
                 .map(|(feed, seq)| Dot::new(*feed, seq))
                 .collect(),
-            least: firsts.map(|stored| stored.event.stamp).min(),
+            least: firsts.map(|stored| stored.event.first_stamp()).min(),
             events: Some(reducer.snapshot_of_events()),
         }
     }
