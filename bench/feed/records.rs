@@ -31,7 +31,7 @@ const ROOTED: [&str; 6] = [
     "--root-key",
     "root.key",
 ];
-/// The best of so many rounds counts, for loro and for each restart.
+/// The best of so many rounds counts for loro.
 const ROUNDS: usize = 3;
 /// A node is idle when it uses at most one clock tick in this time.
 const IDLE: Duration = Duration::from_millis(500);
@@ -137,16 +137,13 @@ fn import(node: &Serving<'_>) -> Result<f64, Wrong> {
     Ok(total_s()? - before_s)
 }
 
+/// Only the first restart counts, because its stop may shorten the next one.
 fn restart_s(folder: &Path, options: &[&str]) -> Result<f64, Wrong> {
-    let mut least_s = f64::INFINITY;
-    for _ in 0..ROUNDS {
-        let node = Serving::start(folder, options)?;
-        if !has_last_record(&node) {
-            return Err("a record is missing after a restart".into());
-        }
-        least_s = least_s.min(idle_s(&node)?);
+    let node = Serving::start(folder, options)?;
+    if !has_last_record(&node) {
+        return Err("a record is missing after a restart".into());
     }
-    Ok(least_s)
+    idle_s(&node)
 }
 
 fn has_last_record(node: &Serving<'_>) -> bool {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition, Timestamp};
 use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS};
+use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS, Trail};
 use dhlrs_wire::{EXTRAS_MAX, RESTORED_WITHOUT_REACTIONS, RefusalKind, Revision, View};
 
 use self::earlier::Earlier;
@@ -229,15 +229,20 @@ async fn reading<T: Send + 'static>(
     outcome.map_err(|cause| FileError::broke_off("reading the log", &cause))?
 }
 
-/// Returns the latest changes of the branch. Reads the log back only to the checkpoint before the last change.
+/// Returns the latest changes of the branch. To find a removal, it also reads the span of the log before that of the last
+/// change.
 fn last_changes(files: &StoreFiles) -> Result<Vec<BranchChange>, FileError> {
-    for trail in files.trails() {
-        let changes = trail?.last_changes;
-        if !changes.is_empty() {
-            return Ok(changes.into());
+    let trails = files.trails();
+    let changed =
+        trails.skip_while(|trail| trail.as_ref().is_ok_and(|own| own.last_changes.is_empty()));
+    let mut all = Trail::default();
+    for trail in changed.take(2) {
+        all.add_earlier(trail?);
+        if all.has_removal() {
+            break;
         }
     }
-    Ok(Vec::new())
+    Ok(all.last_changes.into())
 }
 
 struct Restoring<'a> {

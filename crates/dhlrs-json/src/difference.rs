@@ -72,7 +72,10 @@ impl Difference {
         &mut self,
         (path, old, new): Pair<'a>,
     ) -> Result<Vec<Pair<'a>>, ParsePathError> {
-        if old.is_none() && !self.keeps {
+        // Groups have no precondition for each child, so a bag that exists gets them only for many children.
+        let is_emptied =
+            |old: BagNode<'_>| old.stored_len() == 0 && new.stored_len() > EDITS_MAX as u64;
+        if old.is_none_or(is_emptied) && !self.keeps {
             return self.fill(&path, new);
         }
         let gone = old.iter().flat_map(BagNode::children);
@@ -124,7 +127,7 @@ impl Difference {
         Ok(below)
     }
 
-    /// Like [`children`](Self::children), for a bag that an earlier edit has written empty. Small children are merged into
+    /// Like [`children`](Self::children), for a bag that is empty, or that an earlier edit writes so. Small children are merged into
     /// it in groups.
     fn fill<'a>(
         &mut self,

@@ -408,6 +408,7 @@ impl Store {
             }
             Input::Strong(input) => self.take_strong(now, input, out),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),
+            Input::Tick if state.checkpoint.is_stopping => {}
             Input::Tick => {
                 serving.tick(state, now, out);
                 self.forwarding().forwards_tick(now, out);

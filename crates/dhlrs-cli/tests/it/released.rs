@@ -11,7 +11,7 @@ use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::cluster::member::Site;
-use crate::replicas::{copy, until_equal};
+use crate::replicas::{copy, feeds, until_equal};
 use crate::world::{Server, World, emulated_program, text};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
@@ -159,6 +159,28 @@ fn replicas_export_the_same_and_end_equal() {
         until_equal(&release.world, &[&left, &right]);
         release.ask(&left, &["set", "//field/one", "1"]);
         until_equal(&release.world, &[&left, &right]);
+    }
+}
+
+#[test]
+fn a_released_replica_starts_the_same_from_a_new_checkpoint() {
+    for release in COMMITS.map(Release::new) {
+        let node = release.open("left", FIELD, &[]);
+        let hash = feeds(&release.world, &node)["state_hash"].clone();
+        release.ask(&node, &["checkpoint", "//field"]);
+        assert_eq!(node.terminate().code, 0);
+        let dir = release.world.path("left");
+        let words = [
+            "--name",
+            "left/main",
+            "--data",
+            text(&dir),
+            "--store",
+            FIELD,
+        ];
+        let node = release.world.serve(&words);
+        release.exports_the_same(&node, "left", "field");
+        assert_eq!(feeds(&release.world, &node)["state_hash"], hash);
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn field(world: &World, name: &str, dir: &Path, more: &[&str]) -> Ser
     world.serve(&[&words, fast.as_slice(), more].concat())
 }
 
-fn feeds(world: &World, node: &Server) -> Json {
+pub(crate) fn feeds(world: &World, node: &Server) -> Json {
     let out = node.dhlrs(world, &["feeds", "//field", "--json"]).ok();
     serde_json::from_str(&out).unwrap()
 }

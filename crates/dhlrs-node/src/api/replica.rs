@@ -14,8 +14,9 @@ use dhlrs_clock::Stamp;
 use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
-    Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow, FeedsStatus, HistoryCursor, HistoryFilter,
-    OtherEvent, OtherEventError, Reply, Request, Selection, WriteOutcome, covered_since,
+    Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow, FeedsStatus, HistoryCursor,
+    HistoryFilter, OtherEvent, OtherEventError, Reply, Request, Selection, WriteOutcome,
+    covered_since,
 };
 use futures_util::future::BoxFuture;
 

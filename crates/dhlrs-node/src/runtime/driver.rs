@@ -40,6 +40,8 @@ use crate::supervisor::{Supervisor, joined};
 pub const CALLS_MAX: usize = 65_536;
 /// How often the node checks that the files of logs still exist, in ms. Each write checks too.
 const LOOK_MS: u64 = 1_000;
+/// The time in ms after which a stop begins no further checkpoint.
+const STOP_CHECKPOINTS_MS_MAX: u64 = 30_000;
 /// The number of logs in one such check. Further logs take turns.
 const LOOKED_LOGS_MAX: usize = 32;
 /// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
@@ -550,7 +552,12 @@ impl Driver {
             warn!("some connections were closed with unsent messages");
             tasks.shutdown().await;
         }
-        self.write_last_checkpoints().await;
+        let limit = Duration::from_millis(STOP_CHECKPOINTS_MS_MAX);
+        if timeout(limit, self.write_last_checkpoints()).await.is_err() {
+            warn!(
+                "the node stops without a checkpoint of each store, so the next start replays more of the log"
+            );
+        }
         // Wait for spool operations, because they hold the lock of the data directory.
         while self.state.work.join_next().await.is_some() {}
         // Drain the disks' last results, so that no thread blocks on a full queue.
@@ -575,6 +582,7 @@ impl Driver {
             tokio::select! {
                 Some(input) = self.from_disks.recv() => self.disk_input(input),
                 Some(done) = self.state.work.join_next() => self.worked(done),
+                Some(input) = self.functions.next(), if !self.functions.is_empty() => self.handle(input),
                 // The tick itself may have ended the wait.
                 () = sleep(Duration::from_millis(LOOK_MS)) => {}
             }

@@ -197,6 +197,8 @@ impl Driver {
             Output::CancelResolve { store, flight } => self.resolvers.cancel(store, flight),
             Output::Answer { call, result } => self.answer(call, result),
             Output::Deliver { call, delivery } => self.deliver(call, delivery),
+            // The result might not be logged any more, and the next start would repeat the call.
+            Output::Call { .. } if self.commands.is_closed() => {}
             Output::Call {
                 store,
                 errand,

@@ -80,14 +80,11 @@ async fn a_start_needs_only_one_of_the_checkpoint_and_the_log_before_it() {
             write_much(&store(&node, "far"), round).await;
             node.shutdown().await;
         }
-        // A checkpoint on request ends the first file of the log.
+        // The last file of the log is empty.
+        let files = files(&disk, "main", extension);
+        damage(&disk, &files[files.len().saturating_sub(2)]);
         let node = start(mesh.durable("far", &disk)).await;
-        store(&node, "far").checkpoint().await.unwrap();
-        store(&node, "far").set("out.y", 1).await.unwrap();
-        node.shutdown().await;
-        damage(&disk, &files(&disk, "main", extension)[0]);
-        let node = start(mesh.durable("far", &disk)).await;
-        assert_resumes(&store(&node, "far"), 2 * WRITES + 1).await;
+        assert_resumes(&store(&node, "far"), 2 * WRITES).await;
     }
 }
 

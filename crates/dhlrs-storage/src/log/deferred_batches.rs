@@ -51,7 +51,12 @@ impl<V: Vfs> Log<V> {
         if self.deferral.is_in_doubt {
             return Ok(());
         }
-        self.deferral.clear(&self.vfs, &self.dir)
+        self.deferral.clear(&self.vfs, &self.dir)?;
+        // Opening reads the newest segment, although a checkpoint covers all of it.
+        if self.is_segment_ended && self.len_bytes > SEGMENT_HEADER_BYTES && !self.poisoned {
+            self.rotate()?;
+        }
+        Ok(())
     }
 
     /// Continues in a new segment, which begins with a copy of the deferred batches. After a failed sync, another sync would

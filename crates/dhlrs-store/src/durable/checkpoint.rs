@@ -52,8 +52,10 @@ pub(crate) struct Checkpointing {
     pub(crate) has_failed: bool,
     /// Whether the next commit group gets a checkpoint to shorten the next start.
     pub(crate) is_wanted: bool,
-    /// Whether the store has decided on a checkpoint for its stop.
+    /// Whether the node stops. No time passes for the store then: a holder can no longer renew its entry.
     pub(crate) is_stopping: bool,
+    /// Whether the store has decided on a checkpoint for its stop.
+    pub(crate) is_stop_decided: bool,
     /// The revision up to which the rules of other stores need no replay. `None`: it is unknown.
     pub(crate) read_upto: Option<u64>,
     /// Requests that wait for the next checkpoint.
@@ -109,6 +111,11 @@ impl Checkpointing {
     /// Whether a checkpoint at a stop would shorten the next start noticeably.
     pub(crate) fn shortens_start(&self) -> bool {
         self.replay_bytes >= self.stop_replay_bytes_min()
+    }
+
+    /// Notes a checkpoint that is not self-contained. It may replace the one from which the next start would have begun.
+    pub(crate) fn note_partial(&mut self) {
+        self.replay_bytes = self.replay_bytes.max(self.image_bytes.get());
     }
 
     fn stop_replay_bytes_min(&self) -> usize {

@@ -205,17 +205,16 @@ impl Image {
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
         let has_role = self.role.is_self_contained || self.role.is_extra();
-        let watches = self
-            .watches
-            .iter()
-            .flat_map(|watches| match watches.encode() {
-                Ok(bytes) => Vec::from_iter(
-                    bytes
-                        .chunks(CHUNK_BYTES)
-                        .map(|piece| Ok(Part::Watches(piece.to_vec()))),
-                ),
-                Err(error) => vec![Err(error)],
-            });
+        let watches = self.watches.iter().flat_map(|watches| {
+            let (bytes, error) = match watches.encode() {
+                Ok(bytes) => (bytes, None),
+                Err(error) => (Vec::new(), Some(Err(error))),
+            };
+            let starts = (0..bytes.len()).step_by(CHUNK_BYTES);
+            let piece =
+                move |start: usize| bytes[start..bytes.len().min(start + CHUNK_BYTES)].to_vec();
+            starts.map(piece).map(Part::Watches).map(Ok).chain(error)
+        });
         let mut parts = std::iter::once(head)
             .chain(has_role.then_some(Part::Role(self.role)))
             .chain([Part::Lineage(Box::new(self.lineage.clone()))])

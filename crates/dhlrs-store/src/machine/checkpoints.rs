@@ -11,17 +11,21 @@ impl Store {
     ///
     /// Returns whether the store waits for the driver. If so, pass in a tick and the next result, and call again.
     pub fn prepare_stop(&mut self, is_processed: bool) -> bool {
+        self.state.checkpoint.is_stopping = true;
         if !self.is_open() || !self.state.config.logged || self.kind.strong().is_some() {
             return false;
         }
         if self.state.checkpoint.under_way.is_some() {
             return true;
         }
-        if !self.state.checkpoint.is_stopping {
+        if !self.state.checkpoint.is_stop_decided {
             if !self.state.checkpoint.shortens_start() || self.forwarding().has_spared() {
                 return false;
             }
             let revision = self.state.published.revision;
+            if self.state.head.revision != revision {
+                return true;
+            }
             self.serving.forwards.cut_at(revision);
             if self.serving.forwards.is_spooling() {
                 return true;
@@ -29,17 +33,21 @@ impl Store {
             // A rule store keeps its earlier states only in the log, and its readers may need them.
             let is_processed = is_processed && self.kind.rules().is_none();
             self.state.checkpoint.read_upto = is_processed.then_some(revision);
-            // A change that is not published yet would enter a backlog only in memory.
-            let is_known = self.serving.forwards.is_empty() || self.state.head.revision == revision;
-            self.state.checkpoint.is_wanted =
-                is_known && !self.needs_log_before(self.state.head.revision);
-            self.state.checkpoint.is_stopping = true;
+            self.state.checkpoint.is_wanted = !self.needs_log_before(revision);
+            self.state.checkpoint.is_stop_decided = true;
         }
-        // A checkpoint is taken only with a commit group that goes to disk.
-        if self.state.checkpoint.is_wanted && !self.state.tickets.has_records() {
+        self.open_group_if_wanted();
+        self.state.checkpoint.is_wanted
+    }
+
+    /// A checkpoint is taken only with a commit group that goes to disk.
+    fn open_group_if_wanted(&mut self) {
+        if self.state.checkpoint.is_wanted
+            && self.checkpoint_is_due()
+            && !self.state.tickets.has_records()
+        {
             self.state.log(&Record::Materialised(Vec::new()));
         }
-        self.state.checkpoint.is_wanted
     }
 
     pub(super) fn checkpoint_is_due(&self) -> bool {
@@ -57,6 +65,7 @@ impl Store {
         {
             self.state.checkpoint.is_wanted = true;
         }
+        self.open_group_if_wanted();
     }
 
     /// Completes an image whose commit group has just been published, and hands it to the driver.
@@ -71,17 +80,21 @@ impl Store {
         // In a small store, saving the window with each routine checkpoint would cost more than an occasional replay.
         let is_large = image.tree.len() >= self.state.config.limits.window_changes_max as u64;
         let checkpoint = &mut self.state.checkpoint;
-        if let Some(attempt) = &mut checkpoint.under_way {
-            if attempt.is_routine {
-                checkpoint.schedule.newest = Some(image.revision);
-            } else {
-                image.role.schedule = Some(checkpoint.schedule);
-            }
-            if !needs_log && (attempt.is_wanted || is_large) {
-                attempt.saved_bytes = checkpoint.replay_bytes;
-                image.role.is_self_contained = true;
-                image.watches = Some(self.serving.watches.image());
-            }
+        // The result of a checkpoint from before a failure of the log may have ended the attempt.
+        let Some(attempt) = &mut checkpoint.under_way else {
+            return;
+        };
+        if attempt.is_routine {
+            checkpoint.schedule.newest = Some(image.revision);
+        } else {
+            image.role.schedule = Some(checkpoint.schedule);
+        }
+        if !needs_log && (attempt.is_wanted || is_large) {
+            attempt.saved_bytes = checkpoint.replay_bytes;
+            image.role.is_self_contained = true;
+            image.watches = Some(self.serving.watches.image());
+        } else {
+            checkpoint.note_partial();
         }
         checkpoint.image_bytes = image.encoded_bytes.clone();
         out.push(Output::Checkpoint { ticket, image });

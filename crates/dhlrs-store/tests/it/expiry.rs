@@ -48,6 +48,14 @@ fn after(bench: &mut Bench, ms: u64) -> String {
 }
 
 #[test]
+fn nothing_expires_while_the_node_stops() {
+    let mut bench = with(&[]);
+    write(&mut bench, vec![set("a", 1)], held("a", 3_000)).unwrap();
+    bench.store.prepare_stop(true);
+    assert_eq!(after(&mut bench, 4_000), "a");
+}
+
+#[test]
 fn a_jump_of_the_clock_moves_no_deadline() {
     for wall_ms in [0, 1 << 40] {
         let mut bench = with(&[("a", 30_000)]);

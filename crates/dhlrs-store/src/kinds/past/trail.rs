@@ -73,6 +73,18 @@ impl Trail {
         }
     }
 
+    /// Adds the last changes of the preceding part of the log.
+    pub fn add_earlier(&mut self, earlier: Self) {
+        let later = std::mem::replace(&mut self.last_changes, earlier.last_changes);
+        later.into_iter().rev().for_each(|change| self.push(change));
+    }
+
+    /// Whether one of the last changes is a removal.
+    #[must_use]
+    pub fn has_removal(&self) -> bool {
+        (self.last_changes.iter()).any(|change| change.kind == ChangeKind::Remove)
+    }
+
     fn push(&mut self, change: BranchChange) {
         let list = &mut self.last_changes;
         list.push_front(change);
