@@ -15,7 +15,7 @@ const READ_PAUSE_MS = 2_000;
 const REST_FACTOR = 20;
 
 /** @type {Record<string, string>} */
-const KINDS = { hidden: "children hide a value", label: "the label is taken", removed: "removed and edited", duplicate: "another item has this id" };
+const KINDS = { hidden: "children hide a value", label: "the label is taken", removed: "removed and edited", duplicate: "another item has this id", replaced: "replaced and edited" };
 
 /**
  * It polls, because a write that loses or confirms changes no value, and so is not in the stream.

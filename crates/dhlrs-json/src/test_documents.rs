@@ -87,7 +87,11 @@ impl TestRecords for TestReplica {
     fn restore_record(&mut self, path: &str) -> Outcome<()> {
         let path = path.parse()?;
         let settlement = Settlement::restore(&path, &self.conflicts());
-        if let Err(error) = self.bag().order_all(&settlement.edits) {
+        let plain = settlement
+            .edits
+            .iter()
+            .take_while(|own| !matches!(own.edit, Edit::Document { .. }));
+        if let Err(error) = self.bag().order_all(&Vec::from_iter(plain.cloned())) {
             return Err(settlement
                 .explain(Some(error.index))
                 .map_or(error.into(), Into::into));

@@ -523,6 +523,9 @@ impl ReducerReader {
         reducer.records = self.records;
         reducer.tail = self.tail;
         reducer.released = self.released;
+        if retains_all {
+            reducer.marked_nodes = head.tree.nodes.len();
+        }
         reducer.head = head;
         reducer.set_policies(Policies::default());
         reducer.control = control;

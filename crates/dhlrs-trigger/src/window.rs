@@ -305,6 +305,23 @@ impl Window {
         }
     }
 
+    /// Follows the [replacements](dhlrs_bag::Change::successor) of a bag node. Returns its id at the cursor, and its id
+    /// after all changes. O(retained changes).
+    #[must_use]
+    pub fn successors(&self, cursor: &Cursor, id: NodeId) -> [NodeId; 2] {
+        let mut ids = [id; 2];
+        for ((_, changes), entry) in self.entries.from(0).zip(self.first..) {
+            for change in &changes.list {
+                let successor = change.successor().filter(|_| change.id == ids[1]);
+                ids[1] = successor.unwrap_or(ids[1]);
+            }
+            if entry < cursor.entry {
+                ids[0] = ids[1];
+            }
+        }
+        ids
+    }
+
     /// Advances a reader's cursor to the end of the replay window. Use this for a reader that had caught up, if
     /// [`Interests`](crate::Interests) shows that the later changes do not concern that reader. Otherwise the reader
     /// would count as lagging although it missed nothing. The reader's selector does not see the skipped changes, so if

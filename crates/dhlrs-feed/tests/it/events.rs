@@ -54,7 +54,11 @@ fn ops() -> impl Strategy<Value = TreeOp> {
         }),
         (home_paths(), unseen()).prop_map(|(node, unseen)| TreeOp::Remove { node, unseen }),
         (home_paths(), unseen()).prop_map(|(node, unseen)| TreeOp::Clear { node, unseen }),
-        (home_paths(), order(), fields()).prop_map(|(node, order, fields)| TreeOp::Record { node, order, fields }),
+        (home_paths(), order(), fields()).prop_map(|(node, order, fields)| TreeOp::Record {
+            node,
+            order,
+            fields
+        }),
     ]
 }
 
@@ -83,7 +87,11 @@ fn the_fields_of_a_record_have_distinct_labels_rising_positions_and_a_limit() {
     let large = "x".repeat(300_000);
     assert!(is_valid(&[field(0, "a", &*large), field(20_479, "b", 1)]));
     assert!(!is_valid(&[]));
-    assert!(!is_valid(&[field(0, "a", 1), field(1, "b", 1), field(2, "a", 1)]));
+    assert!(!is_valid(&[
+        field(0, "a", 1),
+        field(1, "b", 1),
+        field(2, "a", 1)
+    ]));
     assert!(!is_valid(&[field(1, "a", 1), field(1, "b", 1)]));
     assert!(!is_valid(&[field(20_480, "a", 1)]));
     assert!(!is_valid(&[field(0, "a", &*large), field(1, "b", &*large)]));

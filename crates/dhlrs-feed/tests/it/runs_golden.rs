@@ -98,8 +98,15 @@ fn events() -> Vec<Vec<NewEvent>> {
         kind: Text::new("record.note"),
         bytes: vec![1, 2, 3],
     });
-    let fields = [(0, "status", Value::from("new")), (2, "total", Value::from(31))];
-    let fields = fields.map(|(position, name, value)| RecordField { position, label: label(name), value });
+    let fields = [
+        (0, "status", Value::from("new")),
+        (2, "total", Value::from(31)),
+    ];
+    let fields = fields.map(|(position, name, value)| RecordField {
+        position,
+        label: label(name),
+        value,
+    });
     ops.push(Payload::Tree(TreeOp::Record {
         node: orders.child(label("o2"), 0).unwrap(),
         order: OrderKey::from_bytes(&[0x81]).unwrap(),

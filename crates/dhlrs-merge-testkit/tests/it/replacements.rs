@@ -43,6 +43,54 @@ fn the_earlier_of_two_replacements_is_listed() {
 }
 
 #[test]
+fn replacements_through_the_same_values_in_opposite_order_leave_a_value() {
+    let [base, ten, twenty] = [5, 10, 20].map(Duration::from_secs);
+    let mut one = TestReplica::new(1);
+    one.set_from("order", &order(&base)).unwrap();
+    let mut two = one.fork(2);
+    for (replica, values) in [(&mut one, [ten, twenty]), (&mut two, [twenty, ten])] {
+        for value in values {
+            replica.set_from("order", &order(&value)).unwrap();
+        }
+    }
+    one.merge(&two);
+    two.merge(&one);
+    restores([one, two], &ten, &twenty);
+}
+
+#[test]
+fn a_removed_record_is_restored_with_the_later_of_two_replacements() {
+    let [base, early, late] = [5, 10, 20].map(Duration::from_secs);
+    let mut one = TestReplica::new(1);
+    one.set_from("order", &order(&base)).unwrap();
+    let (mut two, mut three) = (one.fork(2), one.fork(3));
+    one.remove("order").unwrap();
+    two.set_from("order", &order(&early)).unwrap();
+    three.set_from("order", &order(&late)).unwrap();
+    one.merge(&two);
+    one.merge(&three);
+    one.restore_record("order").unwrap();
+    let expected = json!({"value": {"secs": 20, "nanos": 0}, "name": "Ana"});
+    assert_eq!(one.get_into::<Json>("order").unwrap(), Some(expected));
+}
+
+#[test]
+fn a_restore_spares_a_variant_that_was_created_again() {
+    let mut one = TestReplica::new(1);
+    one.set_from("pay.p1", &Discount::Cents { amount: 50 })
+        .unwrap();
+    let mut two = one.fork(2);
+    two.set("pay.p1.amount", 90).unwrap();
+    one.remove("pay.p1").unwrap();
+    let new = Discount::Percent { amount: 10 };
+    one.set_from("pay.p1", &new).unwrap();
+    one.merge(&two);
+    let refusal = one.restore_record("pay.p1").unwrap_err();
+    assert!(refusal.to_string().contains("exists"), "{refusal}");
+    assert_eq!(one.get_into("pay.p1").unwrap(), Some(new));
+}
+
+#[test]
 fn an_addition_to_a_replaced_list_of_scalars_is_listed() {
     let (added, other) = (vec![1, 2, 3], vec![7, 8]);
     restores(raced(&vec![1, 2], &added, &other), &other, &added);
@@ -59,7 +107,7 @@ fn a_list_that_hides_an_addition_has_no_marks_and_can_be_edited() {
     let [mut one, _] = raced(&vec![1, 2], &vec![1, 2, 3], &vec![7, 8]);
     assert!(
         one.bag()
-            .node("order.value")
+            .node(&"order.value".parse().unwrap())
             .unwrap()
             .attributes()
             .is_empty()
@@ -175,7 +223,7 @@ fn a_replacement_is_one_change_in_its_place() {
         let changes = reducer.reduce(events, [], 0);
         (
             reducer.show(&changes, &mut bag, 1),
-            bag.node("order.value").unwrap().id(),
+            bag.node(&"order.value".parse().unwrap()).unwrap().id(),
             bag.root().to_json().0,
         )
     };
@@ -190,7 +238,10 @@ fn a_replacement_is_one_change_in_its_place() {
         (change.kind, change.id, change.successor()),
         (ChangeKind::Value, old, Some(new))
     );
-    assert_eq!(json, r#"{"order":{"value":3,"name":"Ana"}}"#);
+    assert_eq!(
+        json.replace('\n', ""),
+        r#"{"order":{"value":3,"name":"Ana"}}"#
+    );
 }
 
 /// Returns two replicas that have merged an earlier and a later save of `order.value`.

@@ -88,7 +88,9 @@ impl Reducer {
         let node = tree.nodes.get(&op.node().id());
         let is_later = |rank: &Rank| rank.stamp > stamp;
         match (op, node) {
-            (TreeOp::Record { .. }, _) => op.parts().all(|part| self.is_op_superseded(&part, stamp)),
+            (TreeOp::Record { .. }, _) => {
+                op.parts().all(|part| self.is_op_superseded(&part, stamp))
+            }
             (TreeOp::Remove { .. }, _) => tree.shows_only(Vec::from_iter(node), is_later),
             (TreeOp::Clear { .. }, _) => {
                 let children = node.into_iter().flat_map(|bag| tree.nodes.children(bag));
@@ -166,7 +168,9 @@ impl Tree {
                 let mut writes = node.cells.get(cell).iter();
                 writes.any(|write| write.0 == rank && write.1 == *value)
             }
-            TreeOp::Remove { .. } | TreeOp::Clear { .. } => node.rare().placed.contains(&rank.dot()),
+            TreeOp::Remove { .. } | TreeOp::Clear { .. } => {
+                node.rare().placed.contains(&rank.dot())
+            }
             _ => node.events().any(|other| other == (None, &rank)),
         }
     }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
-    Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
-    Snapshot, VALUE_BYTES_MAX, Value,
+    Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite, Snapshot,
+    VALUE_BYTES_MAX, Value,
 };
 use dhlrs_feed::{
     Capability, Cell, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey,
@@ -466,7 +466,7 @@ impl<'a> Attempt<'a> {
                 let path = path_below(&self.bound_path(*parent), label);
                 let bag = (*parent, &self.home(*parent)?);
                 let node = if self.is_whole(&path) {
-                    self.whole_slot(bag, label, parts(content))?
+                    self.whole_slot(bag, label, None, parts(content))?
                 } else {
                     self.free_slot(bag, label)?
                 };

@@ -23,7 +23,12 @@ struct OpenBag {
 }
 
 impl OpenBag {
-    const fn new(id: NodeId, home: HomePath, path: BoundPath, fields: Option<RecordFields>) -> Self {
+    const fn new(
+        id: NodeId,
+        home: HomePath,
+        path: BoundPath,
+        fields: Option<RecordFields>,
+    ) -> Self {
         Self {
             id,
             home,
@@ -96,7 +101,12 @@ impl Attempt<'_> {
             let below = later.iter().take_while(|below| below.depth > row.depth);
             let below = &later[..below.count()];
             let node = if self.is_whole(&path) {
-                self.whole_slot((bag.id, &bag.home), &row.label, (row.value.as_ref(), below))?
+                self.whole_slot(
+                    (bag.id, &bag.home),
+                    &row.label,
+                    None,
+                    (row.value.as_ref(), below),
+                )?
             } else {
                 self.free_slot((bag.id, &bag.home), &row.label)?
             };

@@ -45,7 +45,8 @@ impl Attempt<'_> {
         let is_untouched = self.reducer.is_untouched(bag) && !self.has_taken_slots();
         let is_plain = |row: &Row| {
             let path = path_below(path, &row.label);
-            let is_free = || (bag.child(row.label.clone(), 0)).is_ok_and(|slot| self.is_free(&slot, true));
+            let is_free =
+                || (bag.child(row.label.clone(), 0)).is_ok_and(|slot| self.is_free(&slot, true));
             row.attributes.is_empty()
                 && row.resolver.is_none()
                 && !looks_displaced(&row.label)
@@ -54,13 +55,15 @@ impl Attempt<'_> {
                 && (is_untouched || is_free())
         };
         let children = rows.iter().filter(|row| row.depth == depth);
-        let fields = children.zip(0..RECORD_FIELDS_MAX as u16).filter_map(|(row, position)| {
-            Some(RecordField {
-                value: row.value.as_ref().filter(|_| is_plain(row))?.clone(),
-                label: row.label.clone(),
-                position,
-            })
-        });
+        let fields = children
+            .zip(0..RECORD_FIELDS_MAX as u16)
+            .filter_map(|(row, position)| {
+                Some(RecordField {
+                    value: row.value.as_ref().filter(|_| is_plain(row))?.clone(),
+                    label: row.label.clone(),
+                    position,
+                })
+            });
         let mut bytes = RECORD_HEAD_BYTES_MAX + path_bytes(bag);
         let fitting = fields.take_while(|field| {
             bytes += field.encoded_bytes_max();

@@ -8,7 +8,7 @@ use dhlrs_path::{DEPTH_MAX, Path};
 use crate::edits::contents::preceding;
 use crate::edits::values::BoundPath;
 use crate::records::replaced::removal_of;
-use crate::tree::rivals::{WHOLE_INCARNATIONS, fingerprint, opened};
+use crate::tree::rivals::{REPLACING_INCARNATION, WHOLE_INCARNATIONS, fingerprint, opened};
 use crate::{Attempt, IntentError};
 
 impl Attempt<'_> {
@@ -49,7 +49,12 @@ impl Attempt<'_> {
             return Ok(false);
         };
         let (home, attributes) = (self.home(id)?, old.attributes().clone());
-        let slot = self.whole_slot((parent, &self.home(parent)?), old.label(), parts(content));
+        let slot = self.whole_slot(
+            (parent, &self.home(parent)?),
+            old.label(),
+            Some(home.id()),
+            parts(content),
+        );
         // The markers of a conflict are children of the removed bag node.
         let Some(node) = slot.ok().filter(|_| home.depth() < DEPTH_MAX) else {
             return Ok(false);
@@ -71,21 +76,32 @@ impl Attempt<'_> {
         if !self.is_granted(&remove) || !self.is_granted(&create) {
             return Ok(false);
         }
+        if old.is_bag() && self.reducer.has_too_many_overruled() {
+            return Err(IntentError::conflicts_full(old.path()));
+        }
         self.remove_rivals(id)?;
         self.fresh.retired.insert(home.id());
         self.push(remove)?;
         self.note_made(id, &node, &order);
         self.note_cleared(id);
-        self.plant((id, &node), order, &path, (&attributes, content), preceding(first))?;
+        self.plant(
+            (id, &node),
+            order,
+            &path,
+            (&attributes, content),
+            preceding(first),
+        )?;
         Ok(true)
     }
 
     /// Chooses the creation path of a replacement. It depends on the content, so equal concurrent replacements are one bag
-    /// node, and no conflict.
+    /// node, and no conflict. It depends on the replaced bag node too. Otherwise two replicas that pass through the same
+    /// values in opposite order would each remove the other's result.
     pub(crate) fn whole_slot(
         &self,
         bag: (NodeId, &HomePath),
         label: &Label,
+        replaced: Option<NodeId>,
         (value, rows): (Option<&Value>, &[Row]),
     ) -> Result<HomePath, IntentError> {
         let top = rows.first().map_or(0, |row| row.depth);
@@ -93,8 +109,9 @@ impl Attempt<'_> {
             rows.iter()
                 .map(|row| (row.depth - top, &row.label, &row.value)),
         );
-        // The upper half of the range is left to the search for an unused incarnation.
-        let first = WHOLE_INCARNATIONS.start + (fingerprint(&(value, rows)) >> 2);
+        let lowest = replaced.map_or(WHOLE_INCARNATIONS.start, |_| REPLACING_INCARNATION);
+        // The upper half of each range is left to the search for an unused incarnation.
+        let first = lowest + (fingerprint(&(replaced, value, rows)) >> 3);
         self.free_slot_from(bag, label, first)
     }
 

@@ -196,7 +196,10 @@ impl Reducer {
 
     fn copied_log(&self, before: Option<Logged>) -> impl Iterator<Item = Event> {
         let counts = |event: &Event| self.is_void(&event.dot) == Some(false);
-        let is_older = move |event: &Event| before.is_none_or(|before| (event.first_stamp(), event.dot) < (before.stamp, before.dot));
+        let is_older = move |event: &Event| {
+            before
+                .is_none_or(|before| (event.first_stamp(), event.dot) < (before.stamp, before.dot))
+        };
         let too_new = move |block: &[StoredEvent]| {
             let first = block.first();
             first.is_some_and(|(event, _)| counts(event) && !is_older(event))

@@ -66,10 +66,15 @@ impl Reducer {
     /// | Record | as for its parts |
     #[must_use]
     pub fn changed_since(&self, op: &TreeOp, is_known: impl Fn(&Logged) -> bool) -> Option<Logged> {
-        op.parts().find_map(|part| self.part_changed_since(&part, &is_known))
+        op.parts()
+            .find_map(|part| self.part_changed_since(&part, &is_known))
     }
 
-    fn part_changed_since(&self, op: &TreeOp, is_known: &impl Fn(&Logged) -> bool) -> Option<Logged> {
+    fn part_changed_since(
+        &self,
+        op: &TreeOp,
+        is_known: &impl Fn(&Logged) -> bool,
+    ) -> Option<Logged> {
         let tree = &self.head.tree;
         let is_new = |event: &Rank| !is_known(&Logged::from(*event));
         let target = match op {
@@ -192,7 +197,12 @@ impl Reducer {
         Vec::from_iter(parts.flat_map(|part| self.part_undone(event.dot, &part, &is_known)))
     }
 
-    fn part_undone(&self, event: EventDot, op: &TreeOp, is_known: &impl Fn(&Logged) -> bool) -> Vec<TreeOp> {
+    fn part_undone(
+        &self,
+        event: EventDot,
+        op: &TreeOp,
+        is_known: &impl Fn(&Logged) -> bool,
+    ) -> Vec<TreeOp> {
         let tree = &self.head.tree;
         let node = tree.nodes.get(&op.node().id()).into_iter();
         let mut open: Vec<NodeId> = match op {

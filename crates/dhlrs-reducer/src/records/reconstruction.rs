@@ -100,6 +100,7 @@ impl<'a> Rebuilder<'a> {
             let children = self.removal.tree.nodes.children(node);
             let mut children =
                 Vec::from_iter(children.filter(|child| share_label(&child.home).is_none()));
+            self.drop_losers(node, &mut children);
             children.sort_by_key(|child| {
                 let place = child.present_orders().iter().max_by_key(|given| given.rank);
                 (place.map(|given| (&given.key, given.rank)), child.home.id())
@@ -123,6 +124,37 @@ impl<'a> Rebuilder<'a> {
         }
         rows.reverse();
         rows
+    }
+
+    /// Leaves out the children that a [rival](crate::tree::rivals) would hide.
+    fn drop_losers(&mut self, bag: &Node, children: &mut Vec<&Node>) {
+        let Removal { tree, record, .. } = self.removal;
+        let is_shadowing = bag.may_have_rivals()
+            && bag.home != record.home
+            && tree.has_later_list(&self.removal.other_removes(bag), bag) == Some(true);
+        let removal = self.removal;
+        let bid = |node: &Node| tree.bid_despite(&removal.other_removes(node), node);
+        let replacements = children
+            .iter()
+            .filter(|child| child.has_whole_incarnation() && bid(child).is_some());
+        let mut winners = BTreeMap::from_iter(replacements.map(|child| (child.label(), None)));
+        for child in children.iter() {
+            if let Some(winner) = winners.get_mut(&child.label()) {
+                *winner = (*winner).max(Some((bid(child), child.home.id())));
+            }
+        }
+        children.retain(|child| {
+            let winner = winners.get(&child.label()).copied().flatten();
+            let has_lost = is_shadowing || winner.is_some_and(|(_, id)| id != child.home.id());
+            if has_lost && let Some(edit) = bid(child).filter(|rank| self.edits.contains(rank)) {
+                let value = child.cells.get(&Cell::Scalar).last();
+                self.losers.insert(
+                    edit,
+                    value.map(|(_, value)| value.clone()).unwrap_or_default(),
+                );
+            }
+            !has_lost
+        });
     }
 
     /// `None`: the bag node was removed from the record.

@@ -67,7 +67,7 @@ impl Reducer {
             tree.keeper(bag, &dhlrs_bag::Label::new(step.label()?).ok()?)
         });
         let has_won = |node: &Node| {
-            node.is_replacement()
+            node.has_predecessor()
                 || node.is_shadowing()
                 || node
                     .slot()

@@ -51,7 +51,9 @@ impl Tree {
         }
         let id = node.id();
         if is_new && let Some(fields) = self.nodes.add_fields(id, rank, fields) {
-            self.new_records.applied.push(NewRecord { id, rank, fields });
+            self.new_records
+                .applied
+                .push(NewRecord { id, rank, fields });
         }
     }
 

@@ -237,7 +237,9 @@ impl Node {
     pub(crate) fn is_created_with(&self, event: &Rank) -> bool {
         let event = event.dot();
         let mut creates = self.origin.assertions().iter().map(Rank::dot);
-        creates.any(|create| create.feed == event.feed && (create.seq..=create.seq + 1).contains(&event.seq))
+        creates.any(|create| {
+            create.feed == event.feed && (create.seq..=create.seq + 1).contains(&event.seq)
+        })
     }
 
     /// Whether there was ever a Move of this bag node, with or without effect.

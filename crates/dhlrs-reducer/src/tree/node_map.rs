@@ -250,10 +250,17 @@ impl NodeMap {
     }
 
     /// Like [`NodeMap::load`], for visible fields. The bag must have no children yet.
-    pub(crate) fn load_fields(&mut self, bag: u32, rank: Rank, fields: &[RecordField]) -> Option<()> {
+    pub(crate) fn load_fields(
+        &mut self,
+        bag: u32,
+        rank: Rank,
+        fields: &[RecordField],
+    ) -> Option<()> {
         let (home, slots) = self.link_fields(bag, rank, fields, Stage::Shown)?;
         let ids = fields.iter().map(|field| home.child_id(&field.label));
-        let hashed = ids.zip(slots.iter()).map(|(id, slot)| Hashed::new(&id, slot));
+        let hashed = ids
+            .zip(slots.iter())
+            .map(|(id, slot)| Hashed::new(&id, slot));
         self.unindexed.extend(hashed);
         let bag = self.at_mut(bag)?;
         bag.living_children = slots.len();

@@ -116,7 +116,8 @@ impl Pages {
 
     /// Gives all fields of a record another stage. Returns `false` and changes nothing if one of them was modified.
     pub(crate) fn advance(&mut self, fields: &FieldSlots, stage: Stage) -> bool {
-        let is_intact = |number: &usize| matches!(self.pages[*number].packed, Some(Packed::Fields(..)));
+        let is_intact =
+            |number: &usize| matches!(self.pages[*number].packed, Some(Packed::Fields(..)));
         if !fields.pages.iter().all(is_intact) {
             return false;
         }
@@ -208,7 +209,11 @@ impl Pages {
             let unpacked = unpacked
                 .into_iter()
                 .flat_map(|nodes| nodes.iter().flatten());
-            unpacked.chain(page.packed_nodes().into_iter().flat_map(PackedPage::whole_nodes))
+            unpacked.chain(
+                page.packed_nodes()
+                    .into_iter()
+                    .flat_map(PackedPage::whole_nodes),
+            )
         });
         candidates.filter(|node| !node.is_plain())
     }

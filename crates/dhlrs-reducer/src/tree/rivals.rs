@@ -10,19 +10,21 @@ use std::ops::Range;
 
 use dhlrs_bag::{Label, List, Name, NodeId, Value};
 use dhlrs_clock::Stamp;
-use dhlrs_feed::{Cell, HomeStep, IdSet};
+use dhlrs_feed::{Cell, HomeStep, IdMap, IdSet};
 use serde::Serialize;
 
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::tree::claims::Claims;
 use crate::tree::node::Node;
-use crate::tree::{Covering, Tree};
+use crate::tree::{Covering, Tree, keep_first};
 
 /// The incarnations of replacements. Markers have the two that follow.
 pub(crate) const WHOLE_INCARNATIONS: Range<u32> = 1 << 31..u32::MAX - 1;
+/// Within [`WHOLE_INCARNATIONS`], the first incarnation of a value that has replaced another. New values have lower ones.
+pub(crate) const REPLACING_INCARNATION: u32 = 3 << 30;
 /// The attribute that identifies the list of scalars from which a bag was converted. Readers do not see it.
-pub(crate) const OPENED: &str = "_opened";
+pub(crate) const OPENED: &str = "_dhlrs_opened";
 
 /// A bag, and a label in it.
 type Slot = (NodeId, Label);
@@ -81,6 +83,11 @@ impl Node {
             && self.parent() == self.home_parent()
     }
 
+    /// Whether the bag node is a [replacement](Self::is_replacement) whose author had another value under the label.
+    pub(crate) fn has_predecessor(&self) -> bool {
+        self.is_replacement() && self.incarnation() >= REPLACING_INCARNATION
+    }
+
     pub(crate) fn may_have_rivals(&self) -> bool {
         self.has_whole_incarnation() || self.opened().is_some()
     }
@@ -94,8 +101,15 @@ impl Node {
         self.parent().zip(self.label())
     }
 
-    fn has_whole_incarnation(&self) -> bool {
-        matches!(self.home.home(), Some((_, HomeStep::Labelled { incarnation, .. })) if WHOLE_INCARNATIONS.contains(incarnation))
+    pub(crate) fn has_whole_incarnation(&self) -> bool {
+        WHOLE_INCARNATIONS.contains(&self.incarnation())
+    }
+
+    fn incarnation(&self) -> u32 {
+        match self.home.home() {
+            Some((_, HomeStep::Labelled { incarnation, .. })) => *incarnation,
+            _ => 0,
+        }
     }
 
     fn opened(&self) -> Option<&Cell> {
@@ -132,6 +146,7 @@ impl Tree {
             return;
         }
         let hid_any = self.rivals.hide_any();
+        keep_first(ids);
         for id in ids.iter() {
             self.update_shadow(causality, *id);
         }
@@ -164,10 +179,14 @@ impl Tree {
 
     /// Returns the latest live event that gives a bag node its label or its scalar.
     pub(crate) fn bid(&self, causality: &Causality, node: &Node) -> Option<Rank> {
-        let covering = Covering::of(self, causality, node.home.id());
+        self.bid_despite(&Covering::of(self, causality, node.home.id()), node)
+    }
+
+    /// Like [`Tree::bid`], if only these Removes apply.
+    pub(crate) fn bid_despite(&self, covering: &Covering<'_>, node: &Node) -> Option<Rank> {
         let claims = node.origin.assertions().iter().chain(&node.rare().renames);
         let live = claims.filter(|rank| !covering.kills(&rank.dot()));
-        let write = self.greatest(&covering, node, &Cell::Scalar);
+        let write = self.greatest(covering, node, &Cell::Scalar);
         live.chain(write.map(|(rank, _)| rank)).max().copied()
     }
 
@@ -175,7 +194,9 @@ impl Tree {
         let Some(node) = self.nodes.get(&id) else {
             return;
         };
-        let is_shadowing = self.has_later_list(causality, node) == Some(true);
+        let is_shadowing = node.living_children > 0
+            && node.opened().is_some()
+            && self.has_later_list(&Covering::of(self, causality, id), node) == Some(true);
         if is_shadowing == node.is_shadowing() {
             return;
         }
@@ -191,12 +212,10 @@ impl Tree {
 
     /// Whether a converted list has been replaced by another list. `None`: the bag node is no converted list, or has no
     /// scalar.
-    fn has_later_list(&self, causality: &Causality, node: &Node) -> Option<bool> {
-        let is_bag = node.living_children > 0 && node.shares().is_none();
-        let cell = node.opened().filter(|_| is_bag)?;
-        let covering = Covering::of(self, causality, node.home.id());
-        let (rank, list) = self.greatest(&covering, node, &Cell::Scalar)?;
-        let [stamp, converted] = self.greatest(&covering, node, cell)?.1.as_list()? else {
+    pub(crate) fn has_later_list(&self, covering: &Covering<'_>, node: &Node) -> Option<bool> {
+        let cell = node.opened().filter(|_| node.shares().is_none())?;
+        let (rank, list) = self.greatest(covering, node, &Cell::Scalar)?;
+        let [stamp, converted] = self.greatest(covering, node, cell)?.1.as_list()? else {
             return None;
         };
         Some(
@@ -239,6 +258,8 @@ impl Tree {
             }
         }
         let bags = unlisted.iter().filter_map(|bag| self.nodes.get(bag));
+        let has_others = self.has_other_children(ids);
+        let bags = bags.filter(|bag| has_others(bag));
         let children = bags.flat_map(|bag| self.nodes.children(bag));
         slots.extend(
             children
@@ -267,6 +288,20 @@ impl Tree {
             }
         }
         contests
+    }
+
+    /// Returns a test of whether a bag has live children that are not among these distinct ids. Only then is it worth
+    /// passing the bag's dead children, which may be many.
+    fn has_other_children(&self, ids: &[NodeId]) -> impl Fn(&Node) -> bool + use<> {
+        let mut counts: IdMap<u32> = IdMap::default();
+        let nodes = ids.iter().filter_map(|id| self.nodes.get(id));
+        for bag in nodes
+            .filter(|node| node.is_alive())
+            .filter_map(Node::parent)
+        {
+            *counts.entry(bag).or_default() += 1;
+        }
+        move |bag| bag.living_children > counts.get(&bag.home.id()).copied().unwrap_or(0)
     }
 
     /// Returns the bag nodes that were visible or had lost at a slot at the last `look`.
@@ -302,13 +337,15 @@ impl Tree {
 
     /// Appends the live descendants of these bag nodes that appear or disappear without an event of their own.
     fn add_descendants(&self, ids: &mut Vec<NodeId>) {
+        keep_first(ids);
+        let has_others = self.has_other_children(ids);
         let mut reached: IdSet = ids.iter().copied().collect();
         let mut open = ids.clone();
         while let Some(id) = open.pop() {
             let Some(bag) = self
                 .nodes
                 .get(&id)
-                .filter(|bag| bag.living_children > 0 && id != NodeId::ROOT)
+                .filter(|bag| has_others(bag) && id != NodeId::ROOT)
             else {
                 continue;
             };

@@ -210,7 +210,9 @@ impl World {
                 .nodes
                 .make_room(group.iter().filter_map(|(event, _)| match &event.payload {
                     Payload::Tree(TreeOp::Create { node, .. }) => Some((node, 0)),
-                    Payload::Tree(TreeOp::Record { node, fields, .. }) => Some((node, fields.len())),
+                    Payload::Tree(TreeOp::Record { node, fields, .. }) => {
+                        Some((node, fields.len()))
+                    }
                     _ => None,
                 }));
         }

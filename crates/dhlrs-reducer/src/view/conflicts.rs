@@ -164,7 +164,10 @@ impl Reducer {
             .flat_map(|editors| editors.values())
             .map(|stamp| stamp.to_bits());
         let kept = self.head.kept.records.iter().count() as u64;
+        let hidden = tree.rivals.lost.keys().chain(&tree.rivals.shadowing);
+        let hidden = hidden.map(|id| u128::from_le_bytes(*id.as_bytes()) as u64);
         edits
+            .chain(hidden)
             .chain([begun, kept])
             .fold(tree.concurrent_files, u64::wrapping_add)
     }

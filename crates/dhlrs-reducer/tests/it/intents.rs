@@ -322,8 +322,7 @@ fn an_oversized_transaction_is_refused_whole() {
         let rows = (0..rows).map(|n| Row::value(0, label(&format!("r{n}")), n as i64));
         Edit::set(path("wide"), Branch::from_rows(rows).unwrap())
     };
-    // One event for the bag, two for each row.
-    let most = (TRANSACTION_EVENTS_MAX - 1) / 2;
+    let most = TRANSACTION_EVENTS_MAX - 1;
     let refused = edit(&mut replica, &[wide(most + 1).into()], 1_000).unwrap_err();
     assert_eq!(refused.kind(), IntentErrorKind::TooLarge, "{refused}");
     assert!(replica.bag.is_empty());

@@ -181,8 +181,9 @@ fn a_merge_that_takes_several_transactions_is_cut_between_nodes() {
 
     let mut written = BTreeSet::new();
     for transaction in transactions {
-        assert!(transaction.len() <= PART_EVENTS_MAX);
-        let nodes: BTreeSet<_> = transaction.iter().map(|op| op.node().id()).collect();
+        let parts = Vec::from_iter(transaction.iter().flat_map(TreeOp::parts));
+        assert!(parts.len() <= PART_EVENTS_MAX);
+        let nodes: BTreeSet<_> = parts.iter().map(|op| op.node().id()).collect();
         assert!(written.is_disjoint(&nodes));
         written.extend(nodes);
     }

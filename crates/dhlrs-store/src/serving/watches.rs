@@ -578,8 +578,12 @@ impl Watches {
         let Some(id) = named else {
             return Err(nothing_to_bind_to(path));
         };
-        let now = place_in(tree, id);
-        let at = self.window.place_at(cursor, id, now.clone());
+        let [id, last] = match tree.node_by_id(id) {
+            Some(_) => [id; 2],
+            None => self.window.successors(cursor, id),
+        };
+        let at = self.window.place_at(cursor, id, place_in(tree, id));
+        let now = place_in(tree, last);
         let at = at.map_err(|_| {
             let oldest = state.head.start_at(self.window.next_revision());
             let message = format!(

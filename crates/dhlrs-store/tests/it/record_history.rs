@@ -25,7 +25,10 @@ fn each_field_has_its_rows_at_every_replica() {
         assert_eq!(told(&all(node, "r.f1")), of_field);
         let rows = all(node, "r");
         assert_eq!(told(&rows[..3]), of_field);
-        assert_eq!(told(&rows[3..]), ["set r.f0 0", "create r.f0 ", "create r "]);
+        assert_eq!(
+            told(&rows[3..]),
+            ["set r.f0 0", "create r.f0 ", "create r "]
+        );
         assert_eq!(shown_at(node, "r.f1", rows[1].stamp).as_deref(), Some("1"));
         assert!(all(node, "r.f2").is_empty());
     }
@@ -61,7 +64,11 @@ fn pages_that_end_inside_a_record_lose_no_row() {
 
 #[test]
 fn a_withdrawn_record_is_listed_by_field_and_reapplied() {
-    let mut mesh = withdrawn(&[], vec![vec![set("r", record(700))]], None);
+    let mut mesh = withdrawn(
+        &[],
+        vec![vec![set("r", record(700))]],
+        Some(set("r.f3", -1)),
+    );
     let node = &mut mesh.nodes[0];
     assert_eq!(node.shown("r.f699"), None);
     let (mut listed, mut after) = (Vec::new(), None);
@@ -83,7 +90,8 @@ fn a_withdrawn_record_is_listed_by_field_and_reapplied() {
     let values = listed.iter().filter_map(|row| row.value.as_ref()?.as_int());
     assert!(values.eq(0..700));
     assert_eq!(listed.len(), 1_401);
-    assert!(apply(node, true).applied >= 1_401);
+    assert_eq!(apply(node, true).left_out, 1_401);
+    assert_eq!(apply(node, false).applied, 1_401);
     assert_eq!(node.shown("r.f699").as_deref(), Some("699"));
 }
 
@@ -92,12 +100,21 @@ fn a_grant_for_one_field_covers_a_record_with_only_that_field() {
     let mut mesh = Mesh::with_root(1, None);
     mesh.join(2);
     let prefix = Vec::from(["r", "f0"].map(|label| Label::new(label).unwrap()));
-    mesh.grant(2, Capability { prefix, ..Capability::default() });
+    mesh.grant(
+        2,
+        Capability {
+            prefix,
+            ..Capability::default()
+        },
+    );
     mesh.link(0, 1);
     mesh.settle();
     let refusal = mesh.nodes[1].write(vec![set("r", record(2))]).unwrap_err();
     assert_eq!(refusal.kind(), RefusalKind::NotGranted);
-    assert!(refusal.to_string().contains("does not cover r.f1:"), "{refusal}");
+    assert!(
+        refusal.to_string().contains("does not cover r.f1:"),
+        "{refusal}"
+    );
     mesh.nodes[1].set("r", record(1));
     mesh.settle();
     assert_eq!(mesh.nodes[0].shown("r.f0").as_deref(), Some("0"));

@@ -5,13 +5,13 @@ use std::time::Duration;
 use dhlrs_bag::document::Action;
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_reducer::RemovedRecord;
-use dhlrs_wire::{Extra, Request, views};
+use dhlrs_wire::{Extra, Request, Watch, views};
 use serde::{Deserialize, Serialize};
 
 use crate::bench::{Bench, intent, local, path};
 use crate::kept_conflicts::{compact, view};
 use crate::mesh::Mesh;
-use crate::watches::{begin, lines};
+use crate::watches::{begin, begin_with, lines, watch};
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Pump {
@@ -84,6 +84,33 @@ fn a_watch_that_follows_a_bag_node_follows_its_replacements() {
             "value pump.pause.secs"
         ]
     );
+}
+
+#[test]
+fn a_watch_resumes_with_the_id_of_a_replaced_bag_node() {
+    let mut mesh = Mesh::of(1);
+    let bench = &mut mesh.nodes[0];
+    bench.write(vec![save(1)]).unwrap();
+    let node = bench
+        .store
+        .published()
+        .node(&path("pump.pause"))
+        .map(|node| node.id());
+    bench.write(vec![save(2)]).unwrap();
+    let from = bench.write(vec![save(3)]).unwrap().revision.number;
+    let id = begin_with(
+        bench,
+        Watch {
+            node,
+            ..watch("pump.#1", Some(from.into()), 100)
+        },
+    );
+    bench.set("pump.pause.secs", 4);
+    let expected = [
+        format!("{from} replace pump.pause"),
+        format!("{} value pump.pause.secs", from + 1),
+    ];
+    assert_eq!(lines(bench.deliveries(id)), expected);
 }
 
 #[test]

@@ -256,27 +256,6 @@ fn a_small_compaction_gets_no_checkpoint() {
 #[test]
 fn a_stored_replay_window_stays_readable() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/window.chunk");
-    if std::env::var_os("MAKE").is_some() {
-        let mut bench = Bench::logged();
-        bench.set("a.b", 1);
-        bench.set(
-            "c",
-            Branch::from_rows([Row::value(0, "v".parse().unwrap(), 2)]).unwrap(),
-        );
-        bench
-            .write(vec![
-                Edit::Move {
-                    path: path("c"),
-                    to: path("a.c"),
-                    position: None,
-                }
-                .into(),
-            ])
-            .unwrap();
-        bench.remove("a");
-        checkpoint(&mut bench);
-        std::fs::write(file, &bench.image.unwrap().0[0]).unwrap();
-    }
     let mut bench = Bench::logged();
     bench.image = Some((vec![std::fs::read(file).unwrap()], bench.disk.len()));
     bench.restart();

@@ -31,7 +31,7 @@ pub(crate) fn begin_with_credit(bench: &mut Bench, selection: &str, credit: u32)
 }
 
 #[track_caller]
-fn begin_with(bench: &mut Bench, watch: Watch) -> RequestId {
+pub(crate) fn begin_with(bench: &mut Bench, watch: Watch) -> RequestId {
     let id = bench.request_of(local(), Request::Watch(Box::new(watch)));
     match bench.answer(id) {
         Some(Ok(Reply::Watching { .. })) => id,

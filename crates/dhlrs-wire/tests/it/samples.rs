@@ -20,7 +20,7 @@ use dhlrs_wire::{
 };
 
 use crate::replicas::{
-    control_requests, control_status, cursor, dot, event_row, event_rows, feed, feeds_status, stamp,
+    control_requests, control_status, cursor, event_row, event_rows, feed, feeds_status, stamp,
 };
 
 const MSG_ID: MsgId = MsgId {
@@ -231,7 +231,9 @@ fn requests() -> Vec<Request> {
         Request::Feeds {
             after: Some(feed()),
         },
-        Request::Drafts(DraftsRequest::List { after: Some(cursor()) }),
+        Request::Drafts(DraftsRequest::List {
+            after: Some(cursor()),
+        }),
         Request::Drafts(DraftsRequest::Apply { newer: true }),
         Request::Drafts(DraftsRequest::Drop),
         Request::History(Box::new(HistoryRequest {

@@ -447,14 +447,25 @@ impl Sim {
     }
 
     /// Most creation paths are soon known, so a record often takes another incarnation.
-    fn record_ops(&mut self, old: HomePath, order: OrderKey, unseen: OnConcurrentWrite) -> Vec<TreeOp> {
+    fn record_ops(
+        &mut self,
+        old: HomePath,
+        order: OrderKey,
+        unseen: OnConcurrentWrite,
+    ) -> Vec<TreeOp> {
         let mut ops = Vec::new();
         let mut node = old.clone();
         if let Some((bag, HomeStep::Labelled { label, .. })) = old.home()
             && !self.random.one_in(3)
         {
-            let lowest = if self.replaces && self.random.one_in(2) { 1 << 31 } else { 1 };
-            node = bag.child(label.clone(), lowest + self.random.below(9) as u32).unwrap();
+            let lowest = if self.replaces && self.random.one_in(2) {
+                1 << 31
+            } else {
+                1
+            };
+            node = bag
+                .child(label.clone(), lowest + self.random.below(9) as u32)
+                .unwrap();
             ops.push(TreeOp::Remove { node: old, unseen });
         }
         let mut labels = Vec::from(["a", "b", "c"].map(str::to_owned));
@@ -475,11 +486,21 @@ impl Sim {
             }
         });
         let fields = RecordFields::new(fields.collect()).unwrap();
-        let inner = node.child(self.label(), self.random.below(2) as u32).unwrap();
-        ops.push(TreeOp::Record { node, order, fields: fields.clone() });
+        let inner = node
+            .child(self.label(), self.random.below(2) as u32)
+            .unwrap();
+        ops.push(TreeOp::Record {
+            node,
+            order,
+            fields: fields.clone(),
+        });
         if self.random.one_in(4) {
             let order = self.order();
-            ops.push(TreeOp::Record { node: inner, order, fields });
+            ops.push(TreeOp::Record {
+                node: inner,
+                order,
+                fields,
+            });
         }
         ops
     }
@@ -512,7 +533,7 @@ impl Sim {
                         unseen: OnConcurrentWrite::Keep,
                     },
                     write(
-                        attribute("_opened"),
+                        attribute("_dhlrs_opened"),
                         list(&[converted.to_bits() as i64, -1]),
                     ),
                     write(attribute("_json"), "list".into()),

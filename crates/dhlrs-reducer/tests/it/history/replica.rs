@@ -216,11 +216,16 @@ impl Replica {
         let changes = self
             .reducer
             .reduce(events.to_vec(), numbered.clone(), now_ms);
+        let mut bag = self.bag.clone();
         self.told = show(&self.reducer, &changes, &mut self.bag);
         if let Some(again) = &mut self.again {
+            // The bag nodes that may have changed depend on the Moves that a reducer undoes, so only the results are equal.
+            let own = again.reduce(events.to_vec(), numbered.clone(), now_ms);
+            let revision = bag.revision() + 1;
+            let told = again.show(&own, &mut bag, revision);
             assert_eq!(
-                again.reduce(events.to_vec(), numbered.clone(), now_ms),
-                changes,
+                (&own.nodes, &told),
+                (&changes.nodes, &self.told),
                 "changes of one that was restored"
             );
         }

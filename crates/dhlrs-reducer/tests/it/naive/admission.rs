@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp};
 use dhlrs_feed::{
-    Capability, Cell, ControlRecord, Dep, Epoch, Event, EventDot, EventId, FeedId, Operations, OrderKey, Payload,
-    TreeOp,
+    Capability, Cell, ControlRecord, Dep, Epoch, Event, EventDot, EventId, FeedId, Operations,
+    OrderKey, Payload, TreeOp,
 };
 
 use super::Stored;
@@ -245,7 +245,9 @@ impl Admission<'_> {
                     continue;
                 };
                 let ops = expanded(op);
-                is_void |= ops.iter().any(|op| !op.is_well_formed() || !may_write(&capability, op));
+                is_void |= ops
+                    .iter()
+                    .any(|op| !op.is_well_formed() || !may_write(&capability, op));
                 let events = ops.into_iter().map(|op| Admitted {
                     dot: *dot,
                     stamp: event.stamp,

@@ -188,7 +188,7 @@ impl<'a> Fold<'a> {
                     true => row.value = scalar,
                     false => row.hidden = scalar.filter(|value| !value.is_null()),
                 }
-                if row.attributes.remove("_opened").is_some() && row.value.is_some() {
+                if row.attributes.remove("_dhlrs_opened").is_some() && row.value.is_some() {
                     row.attributes.remove("_json");
                 }
                 rows.push(row);
@@ -301,7 +301,7 @@ impl<'a> Fold<'a> {
             Some((bag, HomeStep::Labelled { incarnation: 0x8000_0000..0xffff_fffe, .. })) if self.parent(id) == Some(bag.id())
         );
         // No history converts a list whose hash is that of a later one.
-        let opened = cells.get(&Cell::Attribute(Name::new("_opened").unwrap()));
+        let opened = cells.get(&Cell::Attribute(Name::new("_dhlrs_opened").unwrap()));
         let converted = opened.and_then(|opened| opened.as_list()?[0].as_int());
         Facts {
             lives,

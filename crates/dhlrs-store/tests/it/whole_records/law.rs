@@ -355,7 +355,10 @@ fn check_types(node: &mut Bench) {
 #[ignore = "x"]
 fn explore() {
     use Verb::*;
-    let all = [Create, Retitle, Remark, EditRemark, DropRemark, Append, EditLine, Attach, Drag, MoveLine, RemoveLine, Remove, RemoveAll, Confirm, Restore, Dismiss, Meet, Mark, MissMarks, Restart];
+    let all = [
+        Create, Retitle, Remark, EditRemark, DropRemark, Append, EditLine, Attach, Drag, MoveLine,
+        RemoveLine, Remove, RemoveAll, Confirm, Restore, Dismiss, Meet, Mark, MissMarks, Restart,
+    ];
     let run = |steps: &[(Verb, usize, usize)], trace: bool| {
         std::panic::catch_unwind(|| {
             let mut history = History::new();
@@ -364,39 +367,89 @@ fn explore() {
                 if trace {
                     println!("== {verb:?} {at} {choice} texts {:?}", history.texts);
                     for node in &mut history.mesh.nodes {
-                        let rows = Vec::from_iter(conflict_rows(node).iter().filter(|r| r.attributes.get(views::RECORD).is_none()).map(|r| format!("{} {} {:?}", text_of(r, views::KIND), text_of(r, views::PATH), r.value)));
-                        println!("  {}\n     {rows:?}", node.store.published().root().to_json().0);
+                        let rows = Vec::from_iter(
+                            conflict_rows(node)
+                                .iter()
+                                .filter(|r| r.attributes.get(views::RECORD).is_none())
+                                .map(|r| {
+                                    format!(
+                                        "{} {} {:?}",
+                                        text_of(r, views::KIND),
+                                        text_of(r, views::PATH),
+                                        r.value
+                                    )
+                                }),
+                        );
+                        println!(
+                            "  {}\n     {rows:?}",
+                            node.store.published().root().to_json().0
+                        );
                     }
                 }
                 history.mesh.nodes.iter_mut().for_each(check_types);
             }
             history.finish();
-        }).map_err(|e| e.downcast_ref::<String>().cloned().unwrap_or_default().chars().take(300).collect::<String>())
+        })
+        .map_err(|e| {
+            e.downcast_ref::<String>()
+                .cloned()
+                .unwrap_or_default()
+                .chars()
+                .take(300)
+                .collect::<String>()
+        })
     };
     if let Ok(text) = std::env::var("STEPS") {
-        let steps = Vec::from_iter(text.split(',').map(|s| { let w = Vec::from_iter(s.split_whitespace());
-            (*all.iter().find(|v| format!("{v:?}") == w[0]).unwrap(), w[1].parse().unwrap(), w[2].parse().unwrap()) }));
+        let steps = Vec::from_iter(text.split(',').map(|s| {
+            let w = Vec::from_iter(s.split_whitespace());
+            (
+                *all.iter().find(|v| format!("{v:?}") == w[0]).unwrap(),
+                w[1].parse().unwrap(),
+                w[2].parse().unwrap(),
+            )
+        }));
         println!("{:?}", run(&steps, true));
         return;
     }
     std::panic::set_hook(Box::new(|_| {}));
     let from: u64 = std::env::var("FROM").unwrap().parse().unwrap();
-    let pool = [Create, Create, Create, Retitle, Retitle, Remark, Remark, EditRemark, DropRemark, Append, Append, EditLine, EditLine, Attach, Drag, MoveLine, MoveLine, RemoveLine, Remove, Remove, RemoveAll, Confirm, Confirm, Restore, Restore, Dismiss, Meet, Meet, Meet, Meet, Mark, MissMarks, Restart];
+    let pool = [
+        Create, Create, Create, Retitle, Retitle, Remark, Remark, EditRemark, DropRemark, Append,
+        Append, EditLine, EditLine, Attach, Drag, MoveLine, MoveLine, RemoveLine, Remove, Remove,
+        RemoveAll, Confirm, Confirm, Restore, Restore, Dismiss, Meet, Meet, Meet, Meet, Mark,
+        MissMarks, Restart,
+    ];
     for seed in from.. {
         let mut random = dhlrs_process_testkit::Random::new(seed);
-        let mut steps = Vec::from_iter((0..39).map(|_| (pool[random.below(pool.len())], random.below(3), random.below(6))));
-        if seed % 50 == 0 { println!("at {seed}"); }
-        let Err(mut why) = run(&steps, false) else { continue };
+        let mut steps = Vec::from_iter((0..39).map(|_| {
+            (
+                pool[random.below(pool.len())],
+                random.below(3),
+                random.below(6),
+            )
+        }));
+        if seed % 50 == 0 {
+            println!("at {seed}");
+        }
+        let Err(mut why) = run(&steps, false) else {
+            continue;
+        };
         println!("seed {seed} fails: {why}");
         for size in [6, 2, 1, 1] {
             let mut end = steps.len();
             while end >= size {
                 let mut less = steps.clone();
                 less.drain(end - size..end);
-                if let Err(now) = run(&less, false) { steps = less; why = now; }
+                if let Err(now) = run(&less, false) {
+                    steps = less;
+                    why = now;
+                }
                 end -= size;
             }
         }
-        println!("SHRUNK {}\n  {why}", Vec::from_iter(steps.iter().map(|(v, a, c)| format!("{v:?} {a} {c}"))).join(","));
+        println!(
+            "SHRUNK {}\n  {why}",
+            Vec::from_iter(steps.iter().map(|(v, a, c)| format!("{v:?} {a} {c}"))).join(",")
+        );
     }
 }

@@ -3,8 +3,8 @@
 
 use dhlrs_bag::Bag;
 use dhlrs_feed::{
-    Capability, CloseReason, Epoch, EventId, FeedId, FeedSet, Grant, HomePath, Operations, Payload, TreeOp,
-    bytes_needed,
+    Capability, CloseReason, Epoch, EventId, FeedId, FeedSet, Grant, HomePath, Operations, Payload,
+    TreeOp, bytes_needed,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Path, StoreName};

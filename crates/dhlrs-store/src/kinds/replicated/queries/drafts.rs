@@ -60,7 +60,8 @@ impl Replicated {
             let events = draft.saying().map(|event| (draft.why, event));
             events.collect::<Vec<_>>()
         });
-        let is_later = move |dot, stamp| after.is_none_or(|after| (dot, stamp) > (after.dot, after.stamp));
+        let is_later =
+            move |dot, stamp| after.is_none_or(|after| (dot, stamp) > (after.dot, after.stamp));
         let rest = all.filter(|(_, event)| after.is_none_or(|after| event.dot >= after.dot));
         let rest = rest.flat_map(|(cause, event)| {
             let is_wanted = move |stamp, _: Option<&_>| is_later(event.dot, stamp);

@@ -39,7 +39,8 @@ pub(crate) fn event_rows<'a>(
     let stamps = (event.first_stamp().to_bits()..=u64::MAX).map(Stamp::from_bits);
     let parts = op.into_iter().flat_map(TreeOp::parts).zip(stamps);
     let wanted = parts.filter(move |(part, stamp)| is_wanted(*stamp, Some(part.node())));
-    let rows = wanted.map(move |(part, stamp)| row(stamp, path_of(bag, part.node()), of_tree(bag, &part)));
+    let rows =
+        wanted.map(move |(part, stamp)| row(stamp, path_of(bag, part.node()), of_tree(bag, &part)));
     rows.chain(other.map(|other| row(event.stamp, String::new(), other)))
 }
 

@@ -100,7 +100,13 @@ impl Periods {
                         && (!is_field || part.and_then(depth_and_label) == depth_and_label(node))
                 };
                 for row in event_rows(tree, &event, verdict, is_wanted) {
-                    found.insert(Logged { stamp: row.stamp, dot }, row);
+                    found.insert(
+                        Logged {
+                            stamp: row.stamp,
+                            dot,
+                        },
+                        row,
+                    );
                 }
                 if found.floor() >= Some(at) {
                     break;
