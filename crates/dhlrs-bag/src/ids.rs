@@ -19,6 +19,12 @@ const FAN: usize = 1 << FAN_BITS;
 const SPREAD_MAX: u64 = 8;
 /// The number of counter ids that are always treated as dense, regardless of the tree's size.
 const NEAR_IDS: u64 = 1024;
+/// From this number of hashed ids on, new ones are first collected in an index of their own.
+const STAGED_FROM_IDS: u64 = 16 * 1024;
+/// The collected ids join the others when they are 1/N of them.
+const STAGED_SHARE: u64 = 16;
+/// The most ids that are collected. Adding them to the others takes about 30 ms.
+const STAGED_IDS_MAX: u64 = 128 * 1024;
 
 #[derive(Clone)]
 pub(crate) struct Ids {
@@ -27,6 +33,9 @@ pub(crate) struct Ids {
     height: u32,
     hashed: Arc<Index>,
     hashed_len: u64,
+    /// The newest hashed ids. A batch of random ids after a snapshot would copy nearly all tables of `hashed`.
+    staged: Arc<Index>,
+    staged_len: u64,
 }
 
 /// A range of consecutive counter ids whose nodes occupy consecutive arena slots.
@@ -56,6 +65,8 @@ impl Ids {
             height: 0,
             hashed: Arc::new(Index::new()),
             hashed_len: 0,
+            staged: Arc::new(Index::new()),
+            staged_len: 0,
         }
     }
 
@@ -64,15 +75,17 @@ impl Ids {
         &self,
         id: NodeId,
         hash: impl FnOnce() -> u32,
-        is: impl FnMut(u32) -> bool,
+        mut is: impl FnMut(u32) -> bool,
     ) -> Option<u32> {
         if let Some(slot) = id.counter().and_then(|counter| self.counted(counter)) {
             return Some(slot);
         }
-        match self.hashed_len {
-            0 => None,
-            _ => self.hashed.find(hash(), is),
+        if self.hashed_len + self.staged_len == 0 {
+            return None;
         }
+        let hash = hash();
+        let staged = self.staged.find(hash, &mut is);
+        staged.or_else(|| self.hashed.find(hash, is))
     }
 
     fn counted(&self, counter: u64) -> Option<u32> {
@@ -98,11 +111,41 @@ impl Ids {
     pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hash: impl FnOnce() -> u32) {
         match Run::begin(id, slot, nodes) {
             Some(run) => self.insert_run(run),
-            None => {
+            None if self.hashed_len < STAGED_FROM_IDS => {
                 Arc::make_mut(&mut self.hashed).insert(hash(), slot);
                 self.hashed_len += 1;
             }
+            None => self.stage(hash(), slot),
         }
+    }
+
+    fn stage(&mut self, hash: u32, slot: u32) {
+        Arc::make_mut(&mut self.staged).insert(hash, slot);
+        self.staged_len += 1;
+        if self.staged_len >= STAGED_IDS_MAX.min(self.hashed_len / STAGED_SHARE) {
+            let staged = std::mem::replace(&mut self.staged, Arc::new(Index::new()));
+            Arc::make_mut(&mut self.hashed).absorb(&staged);
+            self.hashed_len += std::mem::take(&mut self.staged_len);
+        }
+    }
+
+    /// Adds the hashed ids of a restored tree, each with its arena slot. Stops at a slot whose id is there already, and
+    /// returns it. `are_same` compares the ids in two slots.
+    pub(crate) fn load_hashed(
+        &mut self,
+        mut entries: Vec<(u32, u32)>,
+        are_same: impl Fn(u32, u32) -> bool,
+    ) -> Option<u32> {
+        // Sort by hash, so that each table of the index is fetched from memory only once.
+        entries.sort_unstable();
+        let index = Arc::make_mut(&mut self.hashed);
+        for (hash, slot) in entries {
+            if !index.insert_new(hash, slot, |other| are_same(slot, other)) {
+                return Some(slot);
+            }
+            self.hashed_len += 1;
+        }
+        None
     }
 
     /// Adds a run of ids that are not in the map yet.
@@ -160,8 +203,12 @@ impl Ids {
         // Sort by hash, so that each table of the index is fetched from memory only once.
         entries.sort_unstable_by_key(|(hash, _)| *hash);
         for (hash, slot) in entries {
-            Arc::make_mut(&mut self.hashed).remove(*hash, *slot);
-            self.hashed_len -= 1;
+            let (index, len) = match self.staged.find(*hash, |own| own == *slot) {
+                Some(_) => (&mut self.staged, &mut self.staged_len),
+                None => (&mut self.hashed, &mut self.hashed_len),
+            };
+            Arc::make_mut(index).remove(*hash, *slot);
+            *len -= 1;
         }
     }
 

@@ -129,8 +129,10 @@ impl Restore {
     /// Starts a restore. See [`Bag::with_seed`] for the meaning of `seed`.
     pub fn new(counters: ImageCounters, seed: u64) -> Self {
         let mut tree = Tree::new(seed);
+        let mut loader = Loader::new(&mut tree, ROOT_SLOT, View::Stored);
+        loader.unindexed = Some(Vec::new());
         Self {
-            loader: Loader::new(&mut tree, ROOT_SLOT, View::Stored),
+            loader,
             tree,
             counters,
             rows: 0,
@@ -162,7 +164,8 @@ impl Restore {
         if depth > self.loader.depth() {
             return refuse(ImageErrorKind::Depth);
         }
-        if row.id.is_overlay() || self.loader.has(&self.tree, row.id) {
+        if row.id.is_overlay() || row.id.counter().is_some() && self.loader.has(&self.tree, row.id)
+        {
             return refuse(ImageErrorKind::BadId);
         }
         if (row.id.counter()).is_some_and(|counter| counter >= self.counters.next_id) {
@@ -185,12 +188,17 @@ impl Restore {
     /// Returns the restored bag.
     ///
     /// # Errors
-    /// Fails if no row was pushed.
+    /// Fails if no row was pushed, or if two rows have the same id of a replicated store.
     pub fn finish(mut self) -> Result<Bag, ImageError> {
         if self.rows == 0 {
             return Err(ImageError::new(ImageErrorKind::Root, 0));
         }
+        let unindexed = self.loader.unindexed.take().unwrap_or_default();
         self.loader.finish(&mut self.tree);
+        // The rows have filled the slots in their order.
+        if let Some(slot) = self.tree.load_hashed_ids(unindexed) {
+            return Err(ImageError::new(ImageErrorKind::BadId, slot as usize));
+        }
         self.tree.revision = self.counters.revision;
         self.tree.next_id = self.counters.next_id;
         Ok(Bag::of(self.tree))

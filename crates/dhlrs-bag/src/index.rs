@@ -119,6 +119,19 @@ impl Index {
         }
     }
 
+    /// Adds all entries of another index. They come table by table, so each table of this index is fetched only once.
+    pub(crate) fn absorb(&mut self, other: &Self) {
+        let mut open = vec![other];
+        while let Some(node) = open.pop() {
+            match node {
+                Self::Radix(parts) => open.extend(parts.iter().map(|part| &**part)),
+                Self::Table(table) => table
+                    .iter()
+                    .for_each(|entry| self.insert(entry.hash, entry.slot)),
+            }
+        }
+    }
+
     pub(crate) fn remove(&mut self, hash: u32, slot: u32) {
         let mut node = self;
         let mut digits = hash;

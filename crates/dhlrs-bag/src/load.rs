@@ -21,6 +21,9 @@ pub(crate) struct Loader {
     bags: Vec<Filling>,
     depth: usize,
     ids: Run,
+    /// The hash and the arena slot of each id that is no counter. The caller indexes them at the end. `None`: the loader
+    /// indexes each id at once.
+    pub(crate) unindexed: Option<Vec<(u32, u32)>>,
 }
 
 /// A node to be loaded.
@@ -74,6 +77,7 @@ impl Loader {
             bags: vec![filling],
             depth: 1,
             ids: Run::default(),
+            unindexed: None,
         }
     }
 
@@ -90,7 +94,7 @@ impl Loader {
         open.get(depth).map(|filling| filling.bag)
     }
 
-    /// Returns whether a node with this id has been loaded.
+    /// Returns whether a node with this id has been loaded, and is not among the `unindexed` ones.
     pub(crate) fn has(&self, tree: &Tree, id: NodeId) -> bool {
         self.ids.has(id) || tree.by_id(id).is_some()
     }
@@ -123,7 +127,12 @@ impl Loader {
             parent,
             leaf,
         });
-        tree.put_id(&mut self.ids, node.id, at);
+        match &mut self.unindexed {
+            Some(unindexed) if node.id.counter().is_none() => {
+                unindexed.push((tree.hash(node.id.as_bytes()), at))
+            }
+            _ => tree.put_id(&mut self.ids, node.id, at),
+        }
         if is_bag {
             self.open(at);
         }

@@ -273,6 +273,14 @@ impl Tree {
         self.ids.insert_run(run);
     }
 
+    /// See [`Ids::load_hashed`].
+    pub(crate) fn load_hashed_ids(&mut self, entries: Vec<(u32, u32)>) -> Option<u32> {
+        let mut ids = std::mem::replace(&mut self.ids, Ids::new());
+        let repeated = ids.load_hashed(entries, |a, b| self.slot(a).id() == self.slot(b).id());
+        self.ids = ids;
+        repeated
+    }
+
     /// Changes the id of a node.
     pub(crate) fn reidentify(&mut self, at: u32, id: NodeId) {
         let old = self.slot(at).id();

@@ -1,8 +1,8 @@
 //! Bulk loads of documents, images and branches produce the same tree as inserting node by node.
 
 use dhlrs_bag::{
-    Bag, Branch, Content, Edit, EditErrorKind, ImageCounters, ImageErrorKind, ImageRow, NodeId,
-    Row, Tree, Value, formats::ReadLimits,
+    Attributes, Bag, Branch, Content, Edit, EditErrorKind, ImageCounters, ImageErrorKind, ImageRow,
+    NodeId, Op, Row, Tree, Value, formats::ReadLimits,
 };
 use dhlrs_path::Path;
 use proptest::prelude::*;
@@ -244,6 +244,43 @@ fn ids_load_in_any_order_near_or_far() {
     for missing in [90, 171, 99, 1 << 50, (1 << 100) | 50] {
         let id = NodeId::from_bytes(u128::to_be_bytes(missing));
         assert_eq!(bag.node_by_id(id).map(|node| node.path()), None);
+    }
+}
+
+#[test]
+fn many_hashed_ids_are_found_in_each_snapshot_until_they_are_removed() {
+    let id = |number: u128| NodeId::from_bytes(((1 << 100) | number << 20).to_be_bytes());
+    let mut bag = Bag::new();
+    let mut snapshots = Vec::new();
+    for number in 0..24_000 {
+        let insert = Op::Insert {
+            parent: NodeId::ROOT,
+            after: None,
+            id: id(number),
+            label: label(&format!("n{number}")),
+            content: Value::Null.into(),
+            attributes: Attributes::new(),
+            resolver: None,
+            autocreated: false,
+        };
+        bag.apply(&[insert], 1);
+        // One of these ids is among the newest, and the other is old.
+        if number % 5_999 == 5_998 {
+            bag.apply(
+                &[number, number / 5_999].map(|own| Op::Remove { id: id(own) }),
+                1,
+            );
+            snapshots.push((number, bag.snapshot()));
+        }
+    }
+    for (last, tree) in snapshots {
+        for number in 0..24_000 {
+            let is_there = number < last && number > last / 5_999 && number % 5_999 != 5_998;
+            let found = tree
+                .node_by_id(id(number))
+                .map(|node| node.label().to_string());
+            assert_eq!(found, is_there.then(|| format!("n{number}")));
+        }
     }
 }
 

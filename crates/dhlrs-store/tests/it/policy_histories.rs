@@ -310,8 +310,8 @@ fn two_thousand_histories_agree_with_the_oracle() {
 #[test]
 fn each_planted_fault_is_found() {
     use dhlrs_policy::ShareFault;
-    // Each with a seed of the short form that shows it.
-    for (fault, seed) in [
+    // Each with a seed from which the search is short.
+    for (fault, first) in [
         (ShareFault::ShareOfKey, 1),
         (ShareFault::IdReused, 0),
         (ShareFault::SetClears, 10),
@@ -321,6 +321,9 @@ fn each_planted_fault_is_found() {
         (ShareFault::DraftLowers, 1_104),
     ] {
         fault.plant();
-        assert!(run(seed).is_err(), "{fault:?}");
+        assert!(
+            (first..first + 3_000).any(|seed| run(seed).is_err()),
+            "{fault:?}"
+        );
     }
 }

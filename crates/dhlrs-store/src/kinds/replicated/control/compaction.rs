@@ -142,8 +142,15 @@ impl Replicated {
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
         let nodes = cx.state.head.bag.snapshot().len();
         let grown = nodes.saturating_sub(std::mem::replace(&mut marking.nodes_at_look, nodes));
-        // A short-lived process exits before its second check, so the first check needs no cool-down.
-        let is_rested = is_first || grown < IMPORT_NODES_MIN && since_ms >= nodes / NODES_A_REST_MS;
+        let rest_ms = nodes / NODES_A_REST_MS;
+        // A short-lived process exits before its second check, so its cool-down has begun in an earlier process.
+        let is_rested = if is_first {
+            self.replica
+                .since_mark_ms(now)
+                .is_none_or(|since_ms| since_ms >= rest_ms)
+        } else {
+            grown < IMPORT_NODES_MIN && since_ms >= rest_ms
+        };
         // A single event can remove or replace much data, which only compaction frees.
         let is_urgent = is_rested && cx.state.memory.pressure != MemoryPressure::Normal;
         !marking.is_trying

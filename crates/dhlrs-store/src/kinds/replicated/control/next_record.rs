@@ -154,6 +154,14 @@ impl Replica {
             && self.reducer.wants_mark()
     }
 
+    /// Returns the time in ms since the newest compaction point, or else since the first control record. `None`: there is
+    /// no record, or the clock has gone back.
+    pub(crate) fn since_mark_ms(&self, now: Time) -> Option<u64> {
+        let (_, log, _) = self.governed()?;
+        let record = log.record(self.reducer.mark().max(1))?;
+        now.wall_ms.checked_sub(record.claim().wall_ms)
+    }
+
     /// Returns the record that closes a feed that has delayed the next compaction point for too long. `None`: the
     /// awaited feeds still have time to acknowledge the last compaction point.
     pub(crate) fn eviction(&self, now: Time, waits_for: &[FeedId]) -> Option<ControlRecord> {
