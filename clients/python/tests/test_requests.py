@@ -93,7 +93,7 @@ class Requests(NodeCase):
         with Node(*options, files={"key": "07" * 32}) as node, dhlrs.connect(node.url) as client:
             field = client.store("field")
             self.assertIsNone(field.history("wells").incomplete_until)
-            field.set("wells", {f"w{n}": n for n in range(600)})
+            field.set("wells", {f"w{n}": n for n in range(1200)})
             wait_until(lambda: field.history("wells.w1").incomplete_until, "Mark")
             self.assertIsNone(field.conflicts().incomplete_until)
 

@@ -82,10 +82,10 @@ pub struct ConflictsArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// Writes back the record that was removed at ADDRESS during an edit, with that edit
+    /// Writes back the record that was removed at ADDRESS during an edit, or the value that was replaced there
     #[arg(long)]
     pub restore: bool,
-    /// Gives up the edits of the removed records at and below ADDRESS, on all replicas
+    /// Gives up the edits of the removed records and replaced values at and below ADDRESS, on all replicas
     #[arg(long, conflicts_with = "restore")]
     pub dismiss: bool,
     /// The connection options.

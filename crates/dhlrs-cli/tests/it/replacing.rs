@@ -206,11 +206,11 @@ fn a_difference_beyond_a_transaction_is_announced_and_written() {
     };
     let long = "x".repeat(100_000);
     for (address, text) in [
-        ("//field/many", document(12_500, "a")),
+        ("//field/many", document(21_000, "a")),
         ("//field/many", document(22_000, "b")),
         (
             "//field/nested",
-            format!(r#"{{"a":1,"b":{}}}"#, document(12_500, "c")),
+            format!(r#"{{"a":1,"b":{}}}"#, document(21_000, "c")),
         ),
         ("//field/long", document(15, &long)),
         ("//main/long", document(15, &long)),

@@ -1,6 +1,6 @@
 //! Executes the jobs of one store's log: commit groups, checkpoints and pruning.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
 use dhlrs_engine::Input;
@@ -27,8 +27,19 @@ pub(super) struct OpenLog<V: Vfs> {
     last_ticket: u64,
     checkpoint: Option<JoinHandle<()>>,
     check: Option<JoinHandle<()>>,
+    written: Arc<Mutex<Written>>,
     _dir: Arc<DataDir<V>>,
     _has_ended: oneshot::Sender<()>,
+}
+
+/// The roles of the checkpoints that this process has written. They spare the log's thread from reading checkpoints, for
+/// which commit groups would have to wait.
+#[derive(Clone, Copy, Default)]
+struct Written {
+    /// The newest routine checkpoint. `None`: this process has written none.
+    routine: Option<LogPosition>,
+    /// Whether the last checkpoint was routine, so that it has replaced all extra ones.
+    is_last_routine: bool,
 }
 
 impl<V: Vfs> Parked for OpenLog<V> {
@@ -76,6 +87,7 @@ impl<V: Vfs> OpenLog<V> {
             failure,
             last_ticket: 0,
             checkpoint: None,
+            written: Arc::default(),
             check: None,
             _dir: dir,
             _has_ended: has_ended,
@@ -151,16 +163,27 @@ impl<V: Vfs> OpenLog<V> {
     fn checkpoint(&self, image: Box<Image>) -> Option<JoinHandle<()>> {
         let covers: LogPosition = self.log.durable();
         let (store, inputs) = (self.worker.store.clone(), self.worker.inputs.clone());
-        let writer = self
-            .log
-            .checkpoint_replacing(covers, |chunk| CheckpointRole::of(chunk).is_extra());
+        let writer = if self.written().is_last_routine {
+            self.log.checkpoint(covers)
+        } else {
+            (self.log).checkpoint_replacing(covers, |chunk| CheckpointRole::of(chunk).is_extra())
+        };
+        let roles = self.written.clone();
         let write = move || {
             let written = writer
                 .map_err(|error| Cause(&error).to_string())
                 .and_then(|w| write(w, &image));
             let is_written = written.is_ok();
             match written {
-                Ok(()) => info!(%store, %covers, "checkpoint written"),
+                Ok(role) => {
+                    let mut roles = roles.lock().unwrap_or_else(PoisonError::into_inner);
+                    roles.is_last_routine = !role.is_extra();
+                    if roles.is_last_routine {
+                        roles.routine = Some(covers);
+                    }
+                    drop(roles);
+                    info!(%store, %covers, "checkpoint written");
+                }
                 // The log is kept from the last good checkpoint on, so this failure loses no data.
                 Err(error) => warn!(%store, %error, "a checkpoint could not be written"),
             }
@@ -185,9 +208,10 @@ impl<V: Vfs> OpenLog<V> {
     /// Verifies the newest routine checkpoint on a separate thread, so that no commit group has to wait. Older files are
     /// deleted only if the checkpoint is intact.
     fn check(&self) -> Option<JoinHandle<()>> {
-        let newest = self
-            .log
-            .last_checkpoint(|chunk| !CheckpointRole::of(chunk).is_extra());
+        let newest = match self.written().routine {
+            None => (self.log).last_checkpoint(|chunk| !CheckpointRole::of(chunk).is_extra()),
+            known => Ok(known),
+        };
         let check =
             newest.and_then(|newest| newest.map(|keep| self.log.check_prune(keep)).transpose());
         let (store, jobs) = (self.worker.store.clone(), self.worker.to_jobs.clone());
@@ -215,6 +239,10 @@ impl<V: Vfs> OpenLog<V> {
             Err(error) => not_removed(&self.worker.store, &error),
         }
         None
+    }
+
+    fn written(&self) -> Written {
+        *self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn spawn(
@@ -246,15 +274,17 @@ fn join(thread: &mut Option<JoinHandle<()>>) {
     }
 }
 
-fn write<V: Vfs>(mut writer: CheckpointWriter<V>, image: &Image) -> Result<(), String> {
+fn write<V: Vfs>(mut writer: CheckpointWriter<V>, image: &Image) -> Result<CheckpointRole, String> {
+    let mut role = None;
     for chunk in image.chunks() {
         let chunk = chunk.map_err(|error| error.to_string())?;
+        role.get_or_insert_with(|| CheckpointRole::of(&chunk));
         writer
             .push(&chunk)
             .map_err(|error| Cause(&error).to_string())?;
     }
     writer
         .finish()
-        .map(drop)
+        .map(|_| role.unwrap_or_default())
         .map_err(|error| Cause(&error).to_string())
 }

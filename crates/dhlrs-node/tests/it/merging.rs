@@ -244,9 +244,12 @@ async fn two_variants_spoil_no_search_and_half_a_record_is_a_conflict() {
 
     let jobs: Vec<Outcome> = here.search("jobs.*").await.unwrap().to_types().unwrap();
     assert!(matches!(jobs[..], [Ok(1), Ok(2) | Err(3)]), "{jobs:?}");
-    let [conflict] = here.conflicts("").await.unwrap().try_into().unwrap();
+    let conflicts = here.conflicts("").await.unwrap();
+    let listed = conflicts
+        .iter()
+        .map(|own| (own.path.as_str(), own.kind.name()));
     assert_eq!(
-        (conflict.path.as_str(), conflict.kind.name()),
-        ("well", "removed")
+        Vec::from_iter(listed),
+        [("well", "removed"), ("jobs.b", "replaced")]
     );
 }

@@ -143,7 +143,7 @@ async fn rules_miss_no_revision_of_a_source_that_starts_from_its_checkpoint() {
         wells.set(format!("wells.w{round}.level"), 1).await.unwrap();
         until_async("the call", || async {
             alarms
-                .get(format!("fired.tell.w{round}"))
+                .get(format!("fired.tell.#{round}"))
                 .await
                 .unwrap()
                 .is_some()

@@ -112,7 +112,7 @@ fn a_watch_gets_the_same_changes_before_and_after_starts_from_checkpoints() {
 #[test]
 fn a_resumed_watch_gets_no_derived_value_of_an_earlier_process() {
     let doubling = || {
-        let double = Derived::new("double", &["n"], |inputs| {
+        let double = Derived::new("double", ["n"], |inputs| {
             Ok(2 * inputs
                 .values()
                 .filter_map(|(_, value)| value.as_int())
@@ -255,9 +255,9 @@ fn a_small_compaction_gets_no_checkpoint() {
 /// The file was written after `set a.b 1`, `set c {v: 2}`, a move of `c` to `a.c`, and the removal of `a`.
 #[test]
 fn a_stored_replay_window_stays_readable() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/window.chunk");
+    let chunk = include_bytes!("../window.chunk");
     let mut bench = Bench::logged();
-    bench.image = Some((vec![std::fs::read(file).unwrap()], bench.disk.len()));
+    bench.image = Some((vec![chunk.to_vec()], bench.disk.len()));
     bench.restart();
     assert_eq!(
         lines(resumed(&mut bench, "**.v")),
