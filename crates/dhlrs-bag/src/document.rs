@@ -7,6 +7,7 @@ mod action;
 mod encoding;
 mod import;
 #[cfg(feature = "json")]
+mod items;
 mod json;
 mod members;
 #[cfg(feature = "serde")]
@@ -18,6 +19,7 @@ use crate::fit::check_value;
 use crate::{BagNode, EditErrorKind, List, Text, VALUE_BYTES_MAX, Value, marks};
 pub use action::{Action, NewItem, Placement};
 pub use import::{ImportForm, ImportMode, ImportPart, ImportRules};
+pub use items::Items;
 #[cfg(feature = "serde")]
 pub(crate) use members::TAGS_MAX;
 pub use members::{Form, Members, Typing};
@@ -28,7 +30,7 @@ pub enum Document {
     /// A value other than a list.
     Scalar(Value),
     /// The items of a list.
-    List(Vec<Self>),
+    List(Items),
     /// The members of an object, each with its key.
     Object(Members),
 }
@@ -85,7 +87,7 @@ impl Document {
         match self {
             Self::Scalar(value) => Some(value),
             Self::List(items) => {
-                let items = items.into_iter().map(Self::into_value);
+                let items = Vec::from(items).into_iter().map(Self::into_value);
                 List::new(items.collect::<Option<_>>()?)
                     .ok()
                     .map(Value::List)

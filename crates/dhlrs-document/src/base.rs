@@ -171,5 +171,5 @@ fn items(
         let [base, saved, stored] = [base, saved, stored].map(|list| Some(list.by_id.get(id)?.1));
         merged.extend(merge(&below(path, &step), base, saved, stored)?);
     }
-    Ok(Document::List(merged))
+    Ok(Document::List(merged.into_iter().collect()))
 }

@@ -159,6 +159,8 @@ impl<'a> Planter<'a> {
             )));
         }
         let mut attributes = old.map_or_else(Attributes::new, files::other_attributes);
+        let is_top = old.map(|old| old.id()) == self.top.map(|top| top.id());
+        let is_whole = self.style.writes_whole(document, old, is_top);
         let (content, shape) = match document {
             _ if let Some(file) = self.file(document)? => {
                 attributes.merge(&file);
@@ -171,10 +173,11 @@ impl<'a> Planter<'a> {
             }
             Document::List(items) => match self.flat(items, old) {
                 Some(list) => (PlantedContent::Value(list), None),
-                None => (
-                    PlantedContent::Bag(self.items(items, old)?),
-                    Some(Shape::List),
-                ),
+                None => {
+                    // A replacement does not first convert the old scalars into items.
+                    let old = old.filter(|old| old.is_bag() || !is_whole);
+                    (PlantedContent::Bag(self.items(items, old)?), Some(Shape::List))
+                }
             },
             Document::Object(members) => {
                 files::refuse_extended(members)?;
@@ -194,11 +197,7 @@ impl<'a> Planter<'a> {
             attributes,
             content,
             origin: old,
-            is_whole: self.style.writes_whole(
-                document,
-                old,
-                old.map(|old| old.id()) == self.top.map(|top| top.id()),
-            ),
+            is_whole,
         };
         planted.mark(
             marks::SHAPE,

@@ -1,6 +1,6 @@
 //! Decides which values a save writes whole, because a mix of two versions would be a value that nobody wrote.
 
-use dhlrs_bag::document::{Action, Document, Form, Members};
+use dhlrs_bag::document::{Action, Document, Form, Items, Members};
 use dhlrs_bag::{BagNode, Edit, marks};
 
 use crate::planter::Style;
@@ -13,6 +13,11 @@ const DROPPING_NODES_MAX: usize = 1_024;
 
 pub(crate) fn is_whole_step(edit: &Edit) -> bool {
     matches!(edit, Edit::Document { action, .. } if matches!(**action, Action::Whole))
+}
+
+/// A tuple of scalars is stored as one value, which needs no replacement.
+fn is_nested_tuple(items: &Items) -> bool {
+    items.is_tuple && !items.iter().all(|item| matches!(item, Document::Scalar(_)))
 }
 
 impl Style<'_> {
@@ -29,13 +34,18 @@ impl Style<'_> {
         }
         let Some(old) = old else {
             // Another replica may create another variant here.
-            return matches!(document, Document::Object(members) if members.is_variant());
+            return match document {
+                Document::Object(members) => members.is_variant(),
+                Document::List(items) => is_nested_tuple(items),
+                Document::Scalar(_) => false,
+            };
         };
         if old.parent().is_none() {
             return false;
         }
         match document {
             Document::Scalar(_) => old.stored_len() > 0 && (self.is_typed || !is_top),
+            Document::List(items) if items.is_tuple => old.is_bag() || is_nested_tuple(items),
             Document::List(_) => self.is_typed && old.stored_len() > 0 && !self.reads_as_list(old),
             Document::Object(members) if members.typing.is_none() => false,
             Document::Object(members) => {

@@ -7,14 +7,15 @@ use serde::de::{Error, SeqAccess, Visitor};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Document, Members, Typing};
+use super::{Document, Items, Members, Typing};
 use crate::{Text, Value};
 
 /// A list or an object states the number of its children. Each member of an object follows its key.
 #[derive(Serialize, Deserialize)]
 enum Part<V, K, T> {
     Scalar(V),
-    List(usize),
+    /// The flag is [`Items::is_tuple`].
+    List(usize, bool),
     Object(usize, Option<T>),
     Key(K),
 }
@@ -40,7 +41,7 @@ fn write<S: SerializeSeq>(document: &Document, parts: &mut S) -> Result<(), S::E
     match document {
         Document::Scalar(value) => push(parts, Part::Scalar(value)),
         Document::List(items) => {
-            push(parts, Part::List(items.len()))?;
+            push(parts, Part::List(items.len(), items.is_tuple))?;
             items.iter().try_for_each(|item| write(item, parts))
         }
         Document::Object(members) => {
@@ -86,9 +87,11 @@ fn read<'de, A: SeqAccess<'de>>(parts: &mut A, depth: usize) -> Result<Document,
     }
     match parts.next_element::<Part<Value, Text, Box<Typing>>>()? {
         Some(Part::Scalar(value)) => Ok(Document::of_value(&value)),
-        Some(Part::List(len)) => {
+        Some(Part::List(len, is_tuple)) => {
             let items = (0..len).map(|_| read(parts, depth + 1));
-            items.collect::<Result<_, _>>().map(Document::List)
+            let mut items: Items = items.collect::<Result<_, _>>()?;
+ items.is_tuple = is_tuple;
+ Ok(Document::List(items))
         }
         Some(Part::Object(len, typing)) => {
             let members =

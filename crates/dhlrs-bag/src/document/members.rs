@@ -50,6 +50,8 @@ pub enum Form {
     Variant,
     /// The members are parts of one value, such as a `Duration`.
     Whole,
+    /// The members are the elements of a tuple or an array.
+    Tuple,
 }
 
 impl Members {
@@ -66,7 +68,7 @@ impl Members {
         self.typing.as_deref().is_none_or(|typing| {
             self.iter().all(|(key, member)| match typing.form {
                 Form::Variant => has(key, None),
-                Form::Whole => has(key, Some(member)),
+                Form::Whole | Form::Tuple => has(key, Some(member)),
                 Form::Open | Form::Struct => !typing.tags.contains(key) || has(key, Some(member)),
             })
         })

@@ -5,7 +5,7 @@ use std::iter::Peekable;
 
 use serde::Serialize;
 
-use super::{Document, Members};
+use super::{Document, Form, Items, Members};
 use crate::marks::{self, Shape};
 use crate::typed::Typings;
 use crate::{Content, Row, Text, TypedError};
@@ -30,19 +30,26 @@ impl Document {
         rows: &mut Peekable<impl Iterator<Item = (usize, Row)>>,
         typings: &mut Typings,
     ) -> Result<Self, TypedError> {
+        let typing = typings.remove(&index);
+        let is_tuple = (typing.as_ref()).is_some_and(|typing| typing.form == Form::Tuple);
+        let list = |mut items: Items| {
+            items.is_tuple = is_tuple;
+            Self::List(items)
+        };
         if let Some(value) = &top.value {
-            return Ok(Self::of_value(value));
+            return Ok(match Self::of_value(value) {
+                Self::List(items) => list(items),
+                scalar => scalar,
+            });
         }
         let mut members = Members::default();
-        members.typing = typings.remove(&index);
+        members.typing = typing;
         while let Some((index, row)) = rows.next_if(|(_, row)| row.depth > top.depth) {
             let key = Text::new(marks::key_of(&row.label, &row.attributes));
             members.push((key, Self::of_rows((index, row), rows, typings)?));
         }
         if Shape::of(&top.attributes) == Some(Shape::List) {
-            return Ok(Self::List(
-                members.into_iter().map(|(_, item)| item).collect(),
-            ));
+            return Ok(list(members.into_iter().map(|(_, item)| item).collect()));
         }
         if BTreeSet::from_iter(members.iter().map(|(key, _)| key)).len() < members.len() {
             return Err(serde::ser::Error::custom("a key appears twice"));

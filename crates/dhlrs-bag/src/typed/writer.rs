@@ -350,11 +350,11 @@ impl<'a> Serializer for RowWriter<'a> {
     }
 
     fn serialize_tuple(self, _: usize) -> Result<Children<'a>, TypedError> {
-        self.list()
+        self.list().map(Children::into_tuple)
     }
 
     fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Children<'a>, TypedError> {
-        self.list()
+        self.list().map(Children::into_tuple)
     }
 
     fn serialize_tuple_variant(
@@ -364,7 +364,7 @@ impl<'a> Serializer for RowWriter<'a> {
         variant: &'static str,
         _: usize,
     ) -> Result<Children<'a>, TypedError> {
-        self.variant(variant, true)
+        self.variant(variant, true).map(Children::into_tuple)
     }
 
     fn serialize_map(self, len: Option<usize>) -> Result<Children<'a>, TypedError> {
@@ -412,6 +412,11 @@ struct Children<'a> {
 }
 
 impl Children<'_> {
+    fn into_tuple(self) -> Self {
+        self.rows.note_typing(self.at, |typing| typing.form = Form::Tuple);
+        self
+    }
+
     fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), TypedError> {
         let label = self.next.serialize(KeyWriter)?;
         self.next += 1;

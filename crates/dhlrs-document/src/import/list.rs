@@ -318,7 +318,7 @@ pub(super) fn as_exported(mut document: Document) -> Document {
                 *value = value.to_string().into();
             }
             Document::Scalar(_) => {}
-            Document::List(items) => open.extend(items),
+            Document::List(items) => open.extend(items.iter_mut()),
             Document::Object(members) => open.extend(members.iter_mut().map(|(_, member)| member)),
         }
     }

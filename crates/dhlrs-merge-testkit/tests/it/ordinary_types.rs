@@ -21,6 +21,7 @@ data! {
     struct Sparse<T> { id: u8, #[serde(skip_serializing_if = "Option::is_none")] part: Option<T> }
     enum Colour { Red, Green, Blue }
     enum State { Open, Cancelled, Assigned { to: String }, Lost(u8), Split(u8, u8) }
+    enum Route { Home, Leg(Due, Due) }
     enum Nested { Idle, Busy(State), Late(Due) }
     #[serde(tag = "type")]
     enum Pay { Cash, Card { holder: String, number: u32 }, Bank { holder: String, iban: String } }
@@ -119,6 +120,23 @@ fn an_enum_has_one_variant_in_each_representation() {
         Nested::Late(due(1, 1)),
     ]);
     indivisible(&[cents(50), cents(90), percent].map(|discount| Flat { id: 1, discount }));
+}
+
+#[test]
+fn a_tuple_or_an_array_keeps_its_length() {
+    indivisible(&states().map(|state| (1, state)));
+    indivisible(&[
+        (due(1, 1), assigned("Ana")),
+        (due(2, 2), assigned("Ana")),
+        (due(3, 3), assigned("Bob")),
+        (due(1, 1), State::Lost(1)),
+    ]);
+    let days = |first, second| [due(first, first), due(second, second)];
+    indivisible(&[days(1, 2), days(2, 1), days(3, 2), days(4, 2), days(1, 5)]);
+    indivisible(&[None, Some(days(1, 2)), Some(days(3, 4)), Some(days(2, 1))]);
+    let leg = |first, second| Route::Leg(due(first, 0), due(second, 0));
+    indivisible(&[Route::Home, leg(1, 2), leg(3, 2), leg(4, 2), leg(2, 1)]);
+    indivisible(&[[[1, 2], [3, 4]], [[5, 6], [3, 4]], [[3, 4], [1, 2]], [[7, 8], [1, 2]]]);
 }
 
 #[test]
