@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use dhlrs_bag::{BagNode, NodeId, Tree};
 use dhlrs_feed::IdSet;
 
-use crate::Reducer;
+use crate::{Reducer, looks_displaced};
 
 /// The number of changed bag nodes that are tracked in a tree of any size.
 const STALE_NODES_MIN: usize = 4096;
@@ -97,7 +97,9 @@ impl Reducer {
         for id in ids {
             self.head.tree.nodes.pages.pack_surplus();
             let has_conflict = tree.node_by_id(id).is_some_and(|node| {
-                !self.conflicts_of(id).is_empty()
+                // A label conflict also depends on the claims of the winning sibling.
+                looks_displaced(node.label())
+                    || !self.conflicts_of(id).is_empty()
                     || self.has_repeat(&mut index, tree, id) && !self.duplicates(node).is_empty()
             });
             if has_conflict {
