@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: ${{ inputs.step && 360 || 90 }}
     # The tests install Debian packages, mount a tmpfs and create network namespaces.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size 1g --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v5
@@ -27,7 +27,10 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: dtolnay/rust-toolchain@1.100.1
       - uses: Swatinem/rust-cache@v2
         with:
           shared-key: pipeline

@@ -17,7 +17,7 @@ jobs:
       matrix:
         system: [ubuntu-24.04, ubuntu-24.04-arm]
     # The program needs a C library at least as new as this image's. A release is built without a cache.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

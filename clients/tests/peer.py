@@ -1,14 +1,14 @@
 """The Python side of `together.py`. Usage: peer.py URL write|copy|update ARGUMENT…"""
 
 import sys
-from datetime import timezone
+from datetime import UTC
 from decimal import Decimal
 
 import dhlrs
 
 UPDATE_S_MAX = 300
 
-TIME = dhlrs.Timestamp(2026, 1, 31, 12, 0, 0, 123456, timezone.utc)
+TIME = dhlrs.Timestamp(2026, 1, 31, 12, 0, 0, 123456, UTC)
 TIME.nanosecond = 789
 SAMPLES = {
     "price": Decimal("12.50"),

@@ -11,8 +11,6 @@ use dhlrs_broker_testkit::find_program;
 
 use crate::{Workspace, XtaskError, report, workspace::output};
 
-/// The version of conda-forge's Rust, for machines on which rustup cannot add a target.
-const CONDA_RUST: &str = "1.96.0";
 /// Held while `apt-get` runs. A second `apt-get` would fail instead of waiting.
 static APT: Mutex<()> = Mutex::new(());
 
@@ -107,30 +105,13 @@ pub(crate) fn from_conda_forge(prefix: &Path, packages: &[&str]) -> Result<(), X
     output(micromamba.arg(prefix).args(packages)).map(drop)
 }
 
-/// Cargo with a compiler that has this target. The first call installs the target.
+/// Cargo, for a build for this target. The first call installs the target with rustup.
 pub(crate) fn cargo_for(workspace: &Workspace, target: &str) -> Result<Command, XtaskError> {
-    let (mut cargo, conda) = (
-        workspace.cargo(),
-        workspace.target().join(format!("{target}-rust")),
-    );
     let libraries =
         output(Command::new("rustc").args(["--print", "target-libdir", "--target", target]))?;
-    if Path::new(libraries.trim()).is_dir() {
-        return Ok(cargo);
-    }
-    if !conda.join("lib/rustlib").join(target).is_dir() {
+    if !Path::new(libraries.trim()).is_dir() {
         report(&format!("installing Rust's target {target}"));
-        let Err(by_rustup) = output(Command::new("rustup").args(["target", "add", target])) else {
-            return Ok(cargo);
-        };
-        let compiler = format!("rust={CONDA_RUST}");
-        let library = format!("rust-std-{target}={CONDA_RUST}");
-        from_conda_forge(&conda, &[&compiler, &library]).map_err(|by_conda| {
-            XtaskError::new(format!(
-                "the target {target} needs rustup or micromamba:\n{by_rustup}\n{by_conda}"
-            ))
-        })?;
+        output(Command::new("rustup").args(["target", "add", target]))?;
     }
-    cargo.env("RUSTC", conda.join("bin/rustc"));
-    Ok(cargo)
+    Ok(workspace.cargo())
 }

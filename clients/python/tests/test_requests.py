@@ -7,7 +7,7 @@ import random
 import re
 import subprocess
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
@@ -212,7 +212,7 @@ class Updates(NodeCase):
 
     def test_an_update_of_a_replicated_store_writes_only_the_difference(self):
         field = self.connection.store("field")
-        field.set("well", {"place": {"at": datetime.now(timezone.utc)}, "level": 1})
+        field.set("well", {"place": {"at": datetime.now(UTC)}, "level": 1})
         before = field.history("well")
         field.update("well", lambda well: {**well, "level": 2})
         newest, *others = field.history("well")

@@ -3,7 +3,7 @@
 import copy
 import pickle
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
 
@@ -15,8 +15,8 @@ SCALARS = [
     *(None, True, 0, 2**63 - 1, -(2**63), "", 'é "\\\n\u2028😀', b"", bytes(range(256))),
     *(1.0, -0.0, 1e22, 5e-324, float("inf"), float("-inf"), float("nan")),
     *(Decimal("12.50"), Decimal("-1E-28"), Decimal(2**96 - 1)),
-    dhlrs.Timestamp(1677, 12, 31, 23, 59, 59, 120, timezone.utc),
-    dhlrs.Timestamp(2026, 1, 31, tzinfo=timezone.utc),
+    dhlrs.Timestamp(1677, 12, 31, 23, 59, 59, 120, UTC),
+    dhlrs.Timestamp(2026, 1, 31, tzinfo=UTC),
 ]
 NANO_TIME = "2026-01-31T12:00:00.123456789Z"
 GUEST = "0f8fad5b-d9cb-469f-a165-70867728950e"

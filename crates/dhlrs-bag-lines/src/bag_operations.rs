@@ -266,7 +266,7 @@ impl Session {
                 (None, false) => there.resolver().cloned(),
             };
             self.write_beside(handle, node, attributes, resolver, &cause)?;
-            return Ok(Some(node).filter(|_| row.resolver.is_none() && is_merged));
+            return Ok((row.resolver.is_none() && is_merged).then_some(node));
         }
         if there.resolver() != row.resolver.as_ref() {
             own.resolvers.forget(&Slot::Node(node), &mut Vec::new());

@@ -138,7 +138,7 @@ impl Value {
             Self::Float(_) => 8,
             // A zigzag varint, with seven bits per byte.
             Self::Int(number) => {
-                let bits = u64::BITS - ((number << 1) ^ (number >> 63)).leading_zeros();
+                let bits = ((number << 1) ^ (number >> 63)).cast_unsigned().bit_width();
                 bits.div_ceil(7).max(1) as usize
             }
             Self::Timestamp(time) => varint_bytes(zigzag(i128::from(time.as_ns()))),

@@ -24,7 +24,6 @@ use crate::program::dispatch::interrupted;
 /// Runs a command line, including the program name, and returns the exit code.
 ///
 /// Results go to standard output. Each error is printed once, to standard error.
-#[must_use]
 pub fn run(words: Vec<OsString>) -> ExitCode {
     // Detect `--json` before parsing the arguments, because parse errors are printed as JSON too.
     let json = words

@@ -1,6 +1,8 @@
 //! Encoding up to a limit.
 
-use postcard::ser_flavors::Flavor;
+use core::convert::Infallible;
+
+use postcard::{BufferFull, ser_flavors::Flavor};
 use serde::Serialize;
 
 use crate::EncodeError;
@@ -67,22 +69,24 @@ struct Capped {
 
 impl Flavor for Capped {
     type Output = Vec<u8>;
+    type PushError = BufferFull;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
         self.try_extend(&[byte])
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), BufferFull> {
         if self.bytes_max - self.bytes.len() < bytes.len() {
-            return Err(postcard::Error::SerializeBufferFull);
+            return Err(BufferFull);
         }
         self.bytes.extend_from_slice(bytes);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<Vec<u8>> {
+    fn finalize(self) -> Result<Vec<u8>, Infallible> {
         Ok(self.bytes)
     }
 }
@@ -94,21 +98,23 @@ struct Counted<S> {
 
 impl<S: FnMut(&[u8])> Flavor for Counted<S> {
     type Output = usize;
+    type PushError = BufferFull;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
         self.try_extend(&[byte])
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), BufferFull> {
         let room = self.room.checked_sub(bytes.len());
-        self.room = room.ok_or(postcard::Error::SerializeBufferFull)?;
+        self.room = room.ok_or(BufferFull)?;
         (self.sink)(bytes);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<usize> {
+    fn finalize(self) -> Result<usize, Infallible> {
         Ok(self.room)
     }
 }

@@ -126,18 +126,20 @@ pub enum EncodeErrorKind {
     Unsupported,
 }
 
+type Source = postcard::SerializerError<postcard::BufferFull, core::convert::Infallible>;
+
 /// A value could not be encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodeError {
     kind: EncodeErrorKind,
     bytes_max: usize,
-    source: postcard::Error,
+    source: Source,
 }
 
 impl EncodeError {
-    pub(crate) fn new(source: postcard::Error, bytes_max: usize) -> Self {
+    pub(crate) fn new(source: Source, bytes_max: usize) -> Self {
         let kind = match source {
-            postcard::Error::SerializeBufferFull => EncodeErrorKind::TooLarge,
+            Source::PushError(_) => EncodeErrorKind::TooLarge,
             _ => EncodeErrorKind::Unsupported,
         };
         Self {

@@ -21,4 +21,4 @@ mod provider;
 pub use ca_file::ca_file;
 pub use certificate::{defect, distrust, explained};
 pub use dhlrs_connect::{ADDRESSES_MAX, NEXT_ADDRESS_MS, Unreached, connect};
-pub use provider::ensure_tls_provider;
+pub use provider::{ensure_tls_provider, tls_provider};

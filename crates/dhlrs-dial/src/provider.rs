@@ -1,6 +1,16 @@
-//! The cryptography of rustls, for clients that cannot be given a provider.
+//! The cryptography of rustls.
 
 use rustls::crypto::{CryptoProvider, ring};
+
+/// Returns the algorithms of all TLS connections.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "`ring` has no post-quantum key exchange, but it builds for each target with only a C compiler"
+)]
+pub fn tls_provider() -> CryptoProvider {
+    ring::default_provider()
+}
 
 /// Makes `ring` the default provider of rustls in this process, unless the program has installed one.
 ///
@@ -9,6 +19,6 @@ use rustls::crypto::{CryptoProvider, ring};
 pub fn ensure_tls_provider() {
     if CryptoProvider::get_default().is_none() {
         // This fails only if another thread was faster.
-        drop(ring::default_provider().install_default());
+        drop(tls_provider().install_default());
     }
 }

@@ -176,7 +176,10 @@ impl<'a> Planter<'a> {
                 None => {
                     // A replacement does not first convert the old scalars into items.
                     let old = old.filter(|old| old.is_bag() || !is_whole);
-                    (PlantedContent::Bag(self.items(items, old)?), Some(Shape::List))
+                    (
+                        PlantedContent::Bag(self.items(items, old)?),
+                        Some(Shape::List),
+                    )
                 }
             },
             Document::Object(members) => {

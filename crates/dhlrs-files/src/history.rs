@@ -56,7 +56,7 @@ impl StoredHistory {
         let reader = ChangeLogReader {
             store: StoreAddress::new(node, store.clone()),
             log,
-            attributions: Some(attributions).filter(|_| !files.is_strong),
+            attributions: (!files.is_strong).then_some(attributions),
             revision_max: None,
             memory_bytes_max: u64::MAX,
         };

@@ -236,7 +236,7 @@ impl StoreFiles {
         // restart.
         let mut latest = None;
         self.history
-            .times(|batch, ms| latest = latest.max(Some((ms, batch)).filter(|_| ms <= wall_ms)))?;
+            .times(|batch, ms| latest = latest.max((ms <= wall_ms).then_some((ms, batch))))?;
         if let Some((_, batch)) = latest
             && let Some((from, until)) = self.spans().find(|(from, _)| *from <= batch)
         {
@@ -269,7 +269,7 @@ impl StoreFiles {
         let revision = self.replay(first, first, 0)?.0.revision().number;
         let mut since_ms = None;
         self.history
-            .times(|batch, ms| since_ms = since_ms.or(Some(ms).filter(|_| batch >= first)))?;
+            .times(|batch, ms| since_ms = since_ms.or((batch >= first).then_some(ms)))?;
         let since = since_ms.map_or("it has no timestamps".to_owned(), |ms| {
             format!("its timestamps begin at {}", time_of(ms))
         });

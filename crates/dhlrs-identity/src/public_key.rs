@@ -48,10 +48,7 @@ impl FromStr for PublicKey {
             return Err(ParseKeyError::length(digits.len()));
         }
         let mut bytes = [0; 32];
-        for (at, (byte, pair)) in bytes.iter_mut().zip(digits.chunks_exact(2)).enumerate() {
-            let &[high, low] = pair else {
-                return Err(ParseKeyError::digit(at * 2));
-            };
+        for (at, (byte, &[high, low])) in bytes.iter_mut().zip(digits.as_chunks().0).enumerate() {
             let high = digit(high).ok_or(ParseKeyError::digit(at * 2))?;
             let low = digit(low).ok_or(ParseKeyError::digit(at * 2 + 1))?;
             *byte = high << 4 | low;

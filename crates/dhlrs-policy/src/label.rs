@@ -98,8 +98,7 @@ impl ShareWriter {
     /// Returns the id ranges of the shares that this writer may add to.
     pub(crate) fn ids(self) -> impl Iterator<Item = RangeInclusive<u128>> {
         let first = u128::from(self.tag) << 64;
-        [first..=first | u128::from(u64::MAX)]
-            .into_iter()
+        core::iter::once(first..=first | u128::from(u64::MAX))
             .chain(self.adopted.map(|id| id..=id))
     }
 

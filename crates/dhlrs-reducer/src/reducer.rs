@@ -70,7 +70,7 @@ pub struct Reducer {
     reduced_again: u64,
     /// Invalid events that were found before `head` was last rebuilt. Kept until [`Reducer::take_void`] returns them.
     void: Vec<(Event, EventId)>,
-    told: SmallVec<[(NodeId, Told); 1]>,
+    told: SmallVec<(NodeId, Told), 1>,
     pub(crate) head: World,
     pub(crate) control: Control,
     /// For each feed, the sequence number up to which events are applied even if their timestamps are in the future.
@@ -213,7 +213,7 @@ impl Reducer {
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
         now_ms: u64,
-    ) -> SmallVec<[FeedId; 1]> {
+    ) -> SmallVec<FeedId, 1> {
         // The bag nodes of changes that are not reported yet will be looked up again.
         if self.told.is_empty() {
             self.head.tree.nodes.age();
@@ -226,7 +226,7 @@ impl Reducer {
         // Cached from the previous event: the feed id, the feed's last compacted sequence number, and the feed's
         // uncompacted events.
         let mut into: Option<(FeedId, u64, &mut Branch)> = None;
-        let mut came: SmallVec<[FeedId; 1]> = SmallVec::new();
+        let mut came: SmallVec<FeedId, 1> = SmallVec::new();
         for stored in events {
             let (event, id) = &stored;
             let dot = event.dot;
@@ -455,7 +455,7 @@ impl Reducer {
         if self.before.is_some() {
             // After a rebuild, every bag node that is not visible in the compacted snapshot counts as new. Readers may
             // already have seen such a node, so treat its content as changed too.
-            written.extend_from_slice(&head.tree.changed);
+            written.extend(&head.tree.changed);
         }
         let known = head.tree.nodes.len();
         self.conflicts
@@ -509,7 +509,7 @@ impl Reducer {
         };
         // Both lists are sorted by id.
         let mut changed = changes.nodes.iter().map(|(id, _)| *id).peekable();
-        let stays = |id: &mut NodeId| {
+        let stays = |id: &NodeId| {
             while changed.next_if(|other| *other < *id).is_some() {}
             *id == NodeId::ROOT || changed.peek() != Some(id) && head.tree.shows(*id)
         };

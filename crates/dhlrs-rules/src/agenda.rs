@@ -195,7 +195,7 @@ struct Reacting {
 #[derive(Debug)]
 struct Group {
     rule: usize,
-    matches: SmallVec<[u32; 1]>,
+    matches: SmallVec<u32, 1>,
     state: State,
     /// The earliest time at which the match may react.
     from: i64,

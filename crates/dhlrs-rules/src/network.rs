@@ -72,7 +72,7 @@ pub(crate) struct Network {
     /// The nodes of each cycle.
     circles: BTreeMap<u32, Vec<NodeId>>,
     /// The times at which tests with `now` change their result, each with the affected node and tuple.
-    alarms: BTreeSet<(i64, NodeId, SmallVec<[Slot; 4]>)>,
+    alarms: BTreeSet<(i64, NodeId, SmallVec<Slot, 4>)>,
     /// The types whose conclusions may have changed.
     pub(crate) shown: BTreeSet<NodeId>,
     /// Changed matches of rules that react, keyed by their `React` node.
@@ -300,13 +300,13 @@ impl Network {
     ) {
         let window = Window::of(tests, &self.view().tuple(tuple));
         match (window.has(before), window.has(now)) {
-            (false, true) => delta.plus.extend_from_slice(tuple),
-            (true, false) => delta.minus.extend_from_slice(tuple),
+            (false, true) => delta.plus.extend(tuple),
+            (true, false) => delta.minus.extend(tuple),
             _ => {}
         }
         if let Some(next) = window.next(now) {
             self.alarms
-                .insert((next, node, SmallVec::from_slice(tuple)));
+                .insert((next, node, SmallVec::from(tuple)));
         }
     }
 
@@ -349,7 +349,7 @@ impl Network {
                 };
                 for tuple in left.entries().map(|entry| left.tuple(entry)) {
                     for fact in pair.facts(&view, tuple, right) {
-                        tuples.extend_from_slice(tuple);
+                        tuples.extend(tuple);
                         tuples.push(fact);
                     }
                 }

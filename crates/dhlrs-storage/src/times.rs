@@ -78,7 +78,7 @@ pub(crate) fn read(
     let (mut buffer, mut offset) = (vec![0; READ_ENTRIES * ENTRY_BYTES], 0);
     loop {
         let read = file.read_at(offset, &mut buffer)?;
-        for entry in buffer[..read].chunks_exact(ENTRY_BYTES) {
+        for entry in buffer[..read].as_chunks::<ENTRY_BYTES>().0 {
             let mut fields = Fields(entry);
             if let (Some(batch), Some(wall_ms), Some(sum)) =
                 (fields.take(), fields.take(), fields.take())

@@ -26,7 +26,7 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
         None => rustls_native_certs::load_native_certs().certs,
     });
     let builder =
-        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        ClientConfig::builder_with_provider(Arc::new(dhlrs_dial::tls_provider()))
             .with_safe_default_protocol_versions()
             .map_err(unusable("the TLS versions"))?
             .with_root_certificates(roots);

@@ -165,7 +165,7 @@ async fn native_roots() -> Result<RootCertStore, TransportError> {
 
 // Selects the crypto provider explicitly: the process-wide default may be different or unset.
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(dhlrs_dial::tls_provider())
 }
 
 fn bad(detail: &'static str) -> TransportError {

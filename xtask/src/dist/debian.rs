@@ -79,8 +79,11 @@ pub(super) fn pack(
 
     // `dpkg-shlibdeps` requires this file to exist.
     workspace.write(&scratch.join("debian/control"), "")?;
+    // A compiler from outside Debian may put its own `libgcc_s` first, which is in no package.
+    let multiarch = output(Command::new("dpkg-architecture").arg("-qDEB_HOST_MULTIARCH"))?;
     let libraries = output(
         Command::new("dpkg-shlibdeps")
+            .arg(format!("-l/lib/{}", multiarch.trim()))
             .arg("-O")
             .arg(root.join(PROGRAM))
             .current_dir(scratch),

@@ -16,13 +16,13 @@ use super::{
 };
 use crate::{XtaskError, install, web, workspace::new_folder};
 
-const VITE: &str = "vite@6.4.1";
+const VITE: &str = "vite@8.4.6";
 /// Later versions send `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
 const FIREFOX_PLAYWRIGHT: &str = "playwright-core@1.64.1";
 const REACT: &[&str] = &[
-    "@types/react@19.3.4",
+    "@types/react@19.3.5",
     "esbuild@0.28.2",
-    "puppeteer-core@24.43.1",
+    "puppeteer-core@26.3.0",
     "react@19.3.1",
     "react-dom@19.3.1",
 ];

@@ -26,20 +26,21 @@ const EXEMPT: &[&str] = &[
 
 /// The tools, and any library whose types the checked files import.
 const PYTHON_PACKAGES: &[&str] = &[
-    "ruff==0.17.8",
+    "ruff==0.17.9",
     "mypy==2.5.0",
     "httpx==0.29.0",
     "httpx-sse==0.4.3",
     "httptools==0.9.0",
 ];
 const NODE_PACKAGES: &[&str] = &[
-    "@eslint/js@9.39.5",
-    "@types/node@20.19.43",
-    "eslint@9.39.5",
-    "globals@16.5.0",
+    "@eslint/js@10.0.1",
+    "@types/node@26.6.13",
+    "eslint@10.17.0",
+    "globals@17.16.0",
     "playwright-core@1.66.1",
-    "typescript@5.9.3",
-    "typescript-eslint@8.77.0",
+    // `typescript-eslint` does not accept version 7.
+    "typescript@6.0.3",
+    "typescript-eslint@8.80.0",
 ];
 
 const ESLINT_CONFIG: &str = r#"import js from "@eslint/js";
@@ -95,7 +96,7 @@ fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut tsc = Command::new(modules.join(".bin/tsc"));
     tsc.args(["--noEmit", "--strict", "--allowJs", "--checkJs"]);
     tsc.args(["--target", "es2022", "--module", "nodenext"]);
-    tsc.arg("--typeRoots").arg(modules.join("@types"));
+    tsc.args(["--types", "node", "--typeRoots"]).arg(modules.join("@types"));
     let mut tally = lint_and_check(run, &files, ("eslint", eslint), ("tsc", tsc))?;
     let path = env::var_os("PATH").unwrap_or_default();
     let path = env::join_paths(

@@ -110,10 +110,7 @@ def _writing(
         return write(self, next(_calls), caller, *args, **kwargs)
 
     # Mocks and frameworks ask whether they must await a method.
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(method)
-    else:
-        vars(method)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    inspect.markcoroutinefunction(method)
     return method
 
 

@@ -105,7 +105,6 @@ class AsyncSockets:
 
     async def _connect(self, exchange: Exchange) -> _Link:
         origin = exchange.origin
-        # Before Python 3.12, `wait_for` can swallow a cancellation.
         with anyio.fail_after(exchange.connect_s):
             loop = asyncio.get_running_loop()
             # uvloop lacks this option.

@@ -176,10 +176,8 @@ def _takes_refused(supply: Callable[..., object]) -> bool:
 
 
 def _started(call: Coroutine[Any, Any, object]) -> Awaitable[object]:
-    """Runs a coroutine up to its first wait, if this Python can do that."""
-    if sys.version_info >= (3, 12):
-        return asyncio.Task(call, loop=asyncio.get_running_loop(), eager_start=True)
-    return call
+    """Runs a coroutine up to its first wait."""
+    return asyncio.Task(call, loop=asyncio.get_running_loop(), eager_start=True)
 
 
 def _user_of(token: str) -> str:

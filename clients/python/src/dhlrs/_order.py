@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from ._scopes import Access, Branch, Scope
 
 _START_ROUNDS = 2
-"""Rounds of the loop until a task has started, and the one that `wait_for` makes before Python 3.12."""
+"""Rounds of the loop until a task has started, and a task that this one creates."""
 
 
 @dataclass(eq=False, slots=True)

@@ -90,8 +90,8 @@ fn read<'de, A: SeqAccess<'de>>(parts: &mut A, depth: usize) -> Result<Document,
         Some(Part::List(len, is_tuple)) => {
             let items = (0..len).map(|_| read(parts, depth + 1));
             let mut items: Items = items.collect::<Result<_, _>>()?;
- items.is_tuple = is_tuple;
- Ok(Document::List(items))
+            items.is_tuple = is_tuple;
+            Ok(Document::List(items))
         }
         Some(Part::Object(len, typing)) => {
             let members =

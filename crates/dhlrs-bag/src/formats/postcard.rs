@@ -36,7 +36,7 @@ impl BagNode<'_> {
 
 // Writing to memory cannot fail, and postcard can encode every row.
 fn append<T: serde::Serialize>(value: &T, out: &mut Vec<u8>) {
-    *out = to_extend(value, std::mem::take(out)).unwrap_or_default();
+    to_extend(value, out).unwrap_or_default();
 }
 
 impl Bag {

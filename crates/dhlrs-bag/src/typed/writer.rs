@@ -413,7 +413,8 @@ struct Children<'a> {
 
 impl Children<'_> {
     fn into_tuple(self) -> Self {
-        self.rows.note_typing(self.at, |typing| typing.form = Form::Tuple);
+        self.rows
+            .note_typing(self.at, |typing| typing.form = Form::Tuple);
         self
     }
 

@@ -12,7 +12,7 @@ use crate::{label, name, path, position};
 
 #[track_caller]
 fn survives<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(noun: &T) -> usize {
-    let bytes = postcard::to_stdvec(noun).unwrap();
+    let bytes = postcard::to_vec(noun).unwrap();
     assert_eq!(&postcard::from_bytes::<T>(&bytes).unwrap(), noun);
     for end in 0..bytes.len() {
         assert!(postcard::from_bytes::<T>(&bytes[..end]).is_err());
@@ -131,7 +131,7 @@ fn more_attributes_than_an_edit_may_have_are_decoded() {
 fn decoding_refuses_values_that_a_constructor_refuses() {
     #[track_caller]
     fn refused<T: DeserializeOwned>(noun: &impl Serialize) {
-        let bytes = postcard::to_stdvec(noun).unwrap();
+        let bytes = postcard::to_vec(noun).unwrap();
         assert!(postcard::from_bytes::<T>(&bytes).is_err());
     }
     refused::<Label>(&"");
@@ -150,7 +150,7 @@ fn decoding_refuses_values_that_a_constructor_refuses() {
     long.extend([0; 4097]);
     assert!(postcard::from_bytes::<Value>(&long).is_err());
     // A path of an edit is checked as one.
-    let bytes = postcard::to_stdvec(&Edit::Remove { path: path("a.b") }).unwrap();
+    let bytes = postcard::to_vec(&Edit::Remove { path: path("a.b") }).unwrap();
     let bad: Vec<u8> = bytes
         .iter()
         .map(|byte| if *byte == b'a' { b'.' } else { *byte })

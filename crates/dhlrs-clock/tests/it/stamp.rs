@@ -36,7 +36,7 @@ fn has_one_spelling() {
 
 #[test]
 fn decoding_refuses_a_wall_above_48_bits() {
-    let bytes = postcard::to_stdvec(&(STAMP_WALL_MS_MAX + 1, 0u16)).unwrap();
+    let bytes = postcard::to_vec(&(STAMP_WALL_MS_MAX + 1, 0u16)).unwrap();
     assert!(postcard::from_bytes::<Stamp>(&bytes).is_err());
 }
 
@@ -46,7 +46,7 @@ proptest! {
         let stamp = Stamp::new(wall_ms, counter).unwrap();
         prop_assert_eq!((stamp.wall_ms(), stamp.counter()), (wall_ms, counter));
         prop_assert_eq!(stamp.to_string().parse::<Stamp>().unwrap(), stamp);
-        let bytes = postcard::to_stdvec(&stamp).unwrap();
+        let bytes = postcard::to_vec(&stamp).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Stamp>(&bytes).unwrap(), stamp);
     }
 

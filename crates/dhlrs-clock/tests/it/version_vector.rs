@@ -45,15 +45,15 @@ proptest! {
 
     #[test]
     fn its_encoding_comes_back(a in vectors()) {
-        let bytes = postcard::to_allocvec(&a).unwrap();
+        let bytes = postcard::to_vec(&a).unwrap();
         prop_assert_eq!(postcard::from_bytes::<VersionVector<u8>>(&bytes).unwrap(), a);
     }
 
     #[test]
     fn it_has_one_encoding(entries in proptest::collection::vec((0..4u8, 0..3u64), 0..4)) {
-        let bytes = postcard::to_allocvec(&entries).unwrap();
+        let bytes = postcard::to_vec(&entries).unwrap();
         if let Ok(vector) = postcard::from_bytes::<VersionVector<u8>>(&bytes) {
-            prop_assert_eq!(postcard::to_allocvec(&vector).unwrap(), bytes);
+            prop_assert_eq!(postcard::to_vec(&vector).unwrap(), bytes);
         }
     }
 }
@@ -86,8 +86,8 @@ fn refuses_more_feeds_than_it_may_name() {
     let entries: Vec<(u32, u64)> = (0..=dhlrs_clock::VERSION_VECTOR_FEEDS_MAX as u32)
         .map(|feed| (feed, 1))
         .collect();
-    let whole = postcard::to_allocvec(&entries).unwrap();
+    let whole = postcard::to_vec(&entries).unwrap();
     assert!(postcard::from_bytes::<VersionVector<u32>>(&whole).is_err());
-    let one_less = postcard::to_allocvec(&entries[1..]).unwrap();
+    let one_less = postcard::to_vec(&entries[1..]).unwrap();
     assert!(postcard::from_bytes::<VersionVector<u32>>(&one_less).is_ok());
 }

@@ -79,7 +79,8 @@ impl ActorRef {
         let mut mismatches = Mismatches::default();
         while began.elapsed() < CALL_TIME_MAX {
             process.check_open()?;
-            let work = Some(self.hosts.begin_work()).filter(|_| call.may_begin(process.phase()));
+            let work = self.hosts.begin_work();
+ let work = call.may_begin(process.phase()).then_some(work);
             if work.is_none() {
                 process.refuse_from(Phase::Finishing).await?;
             }

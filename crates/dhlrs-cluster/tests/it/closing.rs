@@ -42,7 +42,7 @@ async fn a_pop_that_meets_a_close_at_any_step_delivers_its_job_once() {
             wait_ms(100).await;
             popped = popped.or_else(|| pop.as_mut().now_or_never());
         }
-        let pop = Some(pop).filter(|_| !is_dropped && popped.is_none());
+        let pop = (!is_dropped && popped.is_none()).then_some(pop);
         lab.restart(0).await;
         if let Some(pop) = pop {
             assert_eq!(

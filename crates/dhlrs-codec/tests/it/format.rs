@@ -60,14 +60,14 @@ prop_compose! {
 proptest! {
     #[test]
     fn reads_and_writes_the_same_bytes_as_postcard(value in everything()) {
-        let theirs = postcard::to_stdvec(&value).unwrap();
+        let theirs = postcard::to_vec(&value).unwrap();
         prop_assert_eq!(decode::<Everything>(&theirs, theirs.len()).unwrap(), value.clone());
         prop_assert_eq!(encode(&value, theirs.len()).unwrap(), theirs);
     }
 
     #[test]
     fn agrees_with_postcard_on_damaged_bytes(value in everything(), at: prop::sample::Index, bit in 0..8u8) {
-        let mut bytes = postcard::to_stdvec(&value).unwrap();
+        let mut bytes = postcard::to_vec(&value).unwrap();
         let at = at.index(bytes.len());
         bytes[at] ^= 1 << bit;
         // A char of two characters is the one thing that postcard lets pass.

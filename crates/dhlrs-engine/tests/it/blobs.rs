@@ -66,9 +66,9 @@ fn pieces_come_over_processes_that_have_no_copy_and_keep_none() {
     wires.run();
     come(&wires, 0, &calls, &content);
     assert!(wires.processes[0].blobs.has(id).unwrap());
-    for between in 1..4 {
-        assert!(!wires.processes[between].blobs.has(id).unwrap());
-        let asked = &wires.processes[between].asked;
+    for between in &wires.processes[1..4] {
+        assert!(!between.blobs.has(id).unwrap());
+        let asked = &between.asked;
         assert!(asked.iter().all(|one| *one == BlobRequest::Find(id)));
     }
 }

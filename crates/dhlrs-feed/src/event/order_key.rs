@@ -85,7 +85,7 @@ impl OrderKey {
         let full = low.iter().take_while(|digit| **digit == 255).count();
         // The last key may be long, because it was put between two others. Appended keys can still be short.
         let mut key =
-            SmallVec::<[u8; 16]>::from_slice(low.get(..full + COUNTING_DIGITS_MAX).unwrap_or(low));
+            SmallVec::<u8, 16>::from(low.get(..full + COUNTING_DIGITS_MAX).unwrap_or(low));
         if full == low.len() {
             let room = ORDER_KEY_BYTES_MAX - full;
             let more = (full + 1).min(COUNTING_DIGITS_MAX).min(room);

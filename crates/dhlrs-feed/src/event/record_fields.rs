@@ -43,7 +43,7 @@ impl RecordFields {
     /// - Labels and values together have at most [`EVENT_BYTES_MAX`].
     #[must_use]
     pub fn new(fields: Vec<RecordField>) -> Option<Self> {
-        let mut labels = SmallVec::<[_; 16]>::from_iter(fields.iter().map(|field| &field.label));
+        let mut labels = SmallVec::<_, 16>::from_iter(fields.iter().map(|field| &field.label));
         labels.sort_unstable_by_key(|label| (label.len(), label.as_bytes()));
         let bytes = fields.iter().map(RecordField::encoded_bytes_max);
         let is_valid = usize::from(fields.last()?.position) < RECORD_FIELDS_MAX

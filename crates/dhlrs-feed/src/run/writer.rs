@@ -106,7 +106,7 @@ pub struct Sealed {
 }
 
 /// The events of a transaction, with their ids. Nearly always there is one, which needs no allocation.
-pub type WrittenEvents = SmallVec<[(Event, EventId); 1]>;
+pub type WrittenEvents = SmallVec<(Event, EventId), 1>;
 
 /// The result of [`RunWriter::append`].
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -152,8 +152,8 @@ fn a_few_changed_feeds_of_many_are_known_from_the_beacons() {
     for number in 100..600 {
         let mut author = Author::new(number, 1);
         let run = author.run(1);
-        for replica in 0..2 {
-            network.replicas[replica].stored.push(run.clone());
+        for replica in &mut network.replicas[..2] {
+            replica.stored.push(run.clone());
         }
     }
     let link = network.link(0, 1);

@@ -27,12 +27,12 @@ fn a_key_has_one_spelling() {
 #[test]
 fn keys_and_signatures_take_their_own_bytes_and_no_more() {
     let key = PublicKey::from_bytes([3; 32]);
-    let bytes = postcard::to_stdvec(&key).unwrap();
+    let bytes = postcard::to_vec(&key).unwrap();
     assert_eq!(bytes, [3; 32]);
     assert_eq!(postcard::from_bytes::<PublicKey>(&bytes).unwrap(), key);
 
     let signature = Signature::from_bytes(core::array::from_fn(|at| at as u8));
-    let bytes = postcard::to_stdvec(&signature).unwrap();
+    let bytes = postcard::to_vec(&signature).unwrap();
     assert_eq!(bytes, signature.as_bytes());
     assert_eq!(
         postcard::from_bytes::<Signature>(&bytes).unwrap(),

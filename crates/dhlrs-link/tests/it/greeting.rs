@@ -57,15 +57,15 @@ fn both_sides_learn_the_identity_of_the_peer() {
     let keys = vec![key(9), signer(2).public_key()];
     let link = world.connect_as(0, &stream(), Side::Connected { keys, last: None }, open());
     world.run_for(10);
-    for at in 0..2 {
+    for (at, end) in world.ends[..2].iter().enumerate() {
         let LinkOutput::Up {
             link: up,
             peer,
             clock_ms,
             resumed: false,
-        } = &world.ends[at].events[0]
+        } = &end.events[0]
         else {
-            panic!("{:?}", world.ends[at].events);
+            panic!("{:?}", end.events);
         };
         let other = 2 - at as u8;
         assert_eq!((*up, peer.key), (link, signer(other).public_key()));

@@ -136,7 +136,12 @@ fn a_tuple_or_an_array_keeps_its_length() {
     indivisible(&[None, Some(days(1, 2)), Some(days(3, 4)), Some(days(2, 1))]);
     let leg = |first, second| Route::Leg(due(first, 0), due(second, 0));
     indivisible(&[Route::Home, leg(1, 2), leg(3, 2), leg(4, 2), leg(2, 1)]);
-    indivisible(&[[[1, 2], [3, 4]], [[5, 6], [3, 4]], [[3, 4], [1, 2]], [[7, 8], [1, 2]]]);
+    indivisible(&[
+        [[1, 2], [3, 4]],
+        [[5, 6], [3, 4]],
+        [[3, 4], [1, 2]],
+        [[7, 8], [1, 2]],
+    ]);
 }
 
 #[test]

@@ -125,8 +125,11 @@ pub(crate) fn encode(value: &impl HasEntries) -> Vec<u8> {
     encode_plain(&(value, Vec::from_iter(attributions)))
 }
 
+pub(crate) type DecodeError =
+    postcard::DeserializerError<postcard::UnexpectedEnd, std::convert::Infallible>;
+
 /// Decodes the result of [`encode`]. Bytes after the attributions are ignored, so that a later version can add fields.
-pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> postcard::Result<T> {
+pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> Result<T, DecodeError> {
     let (mut value, rest): (T, _) = postcard::take_from_bytes(bytes)?;
     add_attributions(value.entries_mut(), rest);
     Ok(value)
@@ -134,7 +137,7 @@ pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> postcard::Result<T> {
 
 /// Encoding cannot fail, because the types of this crate contain no sequence of unknown length.
 pub(crate) fn encode_plain(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).unwrap_or_default()
+    postcard::to_vec(value).unwrap_or_default()
 }
 
 /// Gives commit groups the attributions that were encoded after them.

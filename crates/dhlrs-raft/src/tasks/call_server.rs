@@ -332,6 +332,6 @@ fn arrived(shared: &Shared, link: u64, transfer: u64, count: u64) -> Option<Vec<
     }
 }
 
-fn warn_undecodable(error: &postcard::Error) {
+fn warn_undecodable(error: &impl std::error::Error) {
     tracing::warn!(%error, "a message from another member cannot be decoded");
 }

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Label, Name, NodeId, Value, marks};
 use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, RecordFields, TreeOp};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::edits::values::{BoundPath, path_below};
 use crate::edits::whole_values::parts;
@@ -75,7 +75,7 @@ impl Attempt<'_> {
     fn grow(&mut self, bag: OpenBag, branch: &Branch, before: NodeId) -> Result<(), IntentError> {
         let top = bag.id;
         // The ancestor bags of the next row.
-        let mut open: SmallVec<[_; 2]> = smallvec![bag];
+        let mut open: SmallVec<_, 2> = SmallVec::inline([bag]);
         let mut id = before;
         for (index, row) in branch.rows().iter().enumerate() {
             open.truncate(usize::from(row.depth) + 1);

@@ -76,7 +76,7 @@ impl Delivery<'_> {
         from: &[FeedId],
         parked: &mut Parked,
         mut may_enter: impl FnMut(&FeedId, u64, Stamp) -> bool,
-    ) -> SmallVec<[FeedId; 1]> {
+    ) -> SmallVec<FeedId, 1> {
         let next = |world: &World, feed: &FeedId| {
             let (event, _) = self.tail.get(feed)?.get(world.seq(feed) + 1)?;
             Some(Reverse((event.stamp, *feed)))

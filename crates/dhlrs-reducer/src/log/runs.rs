@@ -66,7 +66,7 @@ impl Reducer {
         run: Option<PackedRun>,
         events: Vec<StoredEvent>,
         now_ms: u64,
-    ) -> SmallVec<[FeedId; 1]> {
+    ) -> SmallVec<FeedId, 1> {
         let Some(run) = run.filter(|run| self.can_keep(run, &events)) else {
             return self.store(events, now_ms);
         };

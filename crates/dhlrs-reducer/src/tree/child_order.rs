@@ -10,7 +10,7 @@ const PIECE_SLOTS_MAX: usize = 512;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Order {
     // Invariant: no chunk is empty.
-    pieces: SmallVec<[Vec<u32>; 1]>,
+    pieces: SmallVec<Vec<u32>, 1>,
 }
 
 /// A position among the slots: the index of the chunk, and the index within the chunk.

@@ -57,7 +57,7 @@ struct Encoded<'a> {
     step: Option<Cow<'a, HomeStep>>,
     created: NearRank,
     key: Cow<'a, OrderKey>,
-    writes: SmallVec<[(Cow<'a, Cell>, NearRank, Content<'a>); 1]>,
+    writes: SmallVec<(Cow<'a, Cell>, NearRank, Content<'a>), 1>,
     bag: Option<EncodedBag>,
 }
 
@@ -205,7 +205,7 @@ impl PackedPage {
 
 #[derive(Default)]
 struct Packer {
-    shared: SmallVec<[Shared; 32]>,
+    shared: SmallVec<Shared, 32>,
 }
 
 impl Packer {

@@ -52,7 +52,7 @@ enum Packed {
 /// The slots of the fields of one record, in their order.
 #[derive(Clone, Debug)]
 pub(crate) struct FieldSlots {
-    pages: SmallVec<[usize; 1]>,
+    pages: SmallVec<usize, 1>,
     len: u32,
 }
 
@@ -89,7 +89,7 @@ impl Pages {
         fields: &[RecordField],
         stage: Stage,
     ) -> FieldSlots {
-        let pages = SmallVec::<[usize; 1]>::from_iter(fields.chunks(PAGE).map(|_| {
+        let pages = SmallVec::<usize, 1>::from_iter(fields.chunks(PAGE).map(|_| {
             self.spare.pop().unwrap_or_else(|| {
                 self.pages.push(Page::default());
                 self.pages.len() - 1

@@ -175,10 +175,8 @@ impl Sum {
             .update(hash)
             .finalize_xof()
             .fill(&mut bytes);
-        for (lane, pair) in self.lanes.iter_mut().zip(bytes.chunks_exact(2)) {
-            if let &[low, high] = pair {
-                *lane = add(*lane, u16::from_le_bytes([low, high]));
-            }
+        for (lane, pair) in self.lanes.iter_mut().zip(bytes.as_chunks().0) {
+            *lane = add(*lane, u16::from_le_bytes(*pair));
         }
     }
 

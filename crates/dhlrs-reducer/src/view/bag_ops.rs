@@ -12,7 +12,7 @@ use dhlrs_bag::{
 use dhlrs_feed::{IdMap, IdSet};
 use dhlrs_path::DEPTH_MAX;
 use dhlrs_policy::{CONFLICT_ATTRIBUTE, ShareLabel};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::tree::child_order::At;
 use crate::view::displaced_labels::{label_in_bag, shown_label};
@@ -375,7 +375,7 @@ impl<'a> Showing<'a> {
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     pub(crate) fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
         let tree = &self.reducer.head.tree;
-        let mut open = SmallVec::<[(u16, u32); FEW]>::new();
+        let mut open = SmallVec::<(u16, u32), FEW>::new();
         if let Some(inside) = tree.nodes.get(&bag).and_then(|bag| bag.inside()) {
             inside
                 .order
@@ -461,7 +461,7 @@ impl<'a> Showing<'a> {
         while let Some(parent) = self.new_parent(top) {
             top = parent;
         }
-        let mut open: SmallVec<[NodeId; 4]> = smallvec![top];
+        let mut open: SmallVec<NodeId, 4> = SmallVec::inline([top]);
         while let Some(id) = open.pop() {
             if self.insert_one(id, self.passed.contains(&id)) {
                 continue;

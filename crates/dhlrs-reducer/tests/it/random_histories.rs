@@ -190,12 +190,12 @@ fn of_stores_with_a_root() {
 
 #[test]
 fn of_stores_with_replacements() {
-    seeds().for_each(|seed| run(REPLACING + seed, seed % 2 == 0, |reducer| reducer));
+    seeds().for_each(|seed| run(REPLACING + seed, seed.is_multiple_of(2), |reducer| reducer));
 }
 
 fn run_with_records(seed: u64) {
     let replacing = if seed % 4 < 2 { REPLACING } else { 0 };
-    run(RECORDS + replacing + seed, seed % 2 == 0, |reducer| reducer);
+    run(RECORDS + replacing + seed, seed.is_multiple_of(2), |reducer| reducer);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn many_of_stores_with_records() {
 #[ignore = "takes minutes without optimisation; `cargo xtask test --only random` runs it"]
 fn many_of_stores_with_replacements() {
     (HISTORIES..HISTORIES + HISTORIES_OF_MANY)
-        .for_each(|seed| run(REPLACING + seed, seed % 2 == 0, |reducer| reducer));
+        .for_each(|seed| run(REPLACING + seed, seed.is_multiple_of(2), |reducer| reducer));
 }
 
 #[test]

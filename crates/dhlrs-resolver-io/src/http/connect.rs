@@ -154,7 +154,7 @@ impl Connector {
             store_of(self.roots.clone())?
         };
         // Select the crypto provider explicitly: the process-wide default may be different or unset.
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(dhlrs_dial::tls_provider());
         let mut config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| bad("TLS versions").because(error))?

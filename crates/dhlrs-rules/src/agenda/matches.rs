@@ -289,7 +289,7 @@ impl Agenda {
         };
         reacting.plain = reacting.plain.saturating_sub(1);
         let group = Group {
-            matches: SmallVec::from_elem(index, 1),
+            matches: SmallVec::inline([index]),
             causes,
             ..Group::new(rule, from)
         };

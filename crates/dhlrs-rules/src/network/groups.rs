@@ -39,7 +39,7 @@ pub(crate) struct Groups {
 #[derive(Debug, Default)]
 struct Group {
     /// The left input tuple that the group belongs to.
-    left: SmallVec<[Slot; 4]>,
+    left: SmallVec<Slot, 4>,
     /// The grouping values, in the lowest-sorting representation among the facts.
     by: Vec<Value>,
     /// The number of facts whose grouping values have exactly the representation in `by`.

@@ -14,7 +14,7 @@ use crate::{FactType, expression::Expression, rules::Take};
 pub(crate) type NodeId = u32;
 
 /// The facts (table slots) of a few tuples, stored inline because most steps change only one tuple.
-pub(crate) type Slots = SmallVec<[Slot; 4]>;
+pub(crate) type Slots = SmallVec<Slot, 4>;
 
 /// The operation of a node. Nodes with equal operations are shared.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -184,8 +184,8 @@ impl Delta {
             *self = Self::default();
             self.clears = true;
         }
-        self.minus.extend_from_slice(&other.minus);
-        self.plus.extend_from_slice(&other.plus);
+        self.minus.extend(&other.minus);
+        self.plus.extend(&other.plus);
     }
 
     /// Cancels out tuples that are both added and removed.

@@ -236,7 +236,7 @@ impl Pair {
             if let Some(entry) = left.remove(tuple)
                 && left.fact(entry).is_some() == exists
             {
-                out.minus.extend_from_slice(tuple);
+                out.minus.extend(tuple);
             }
         }
         if given.clears(left.is_empty()) {
@@ -275,7 +275,7 @@ impl Pair {
                 };
                 left.set_fact(entry, hash.unwrap_or_default(), other);
                 if other.is_none() {
-                    none.extend_from_slice(&tuple);
+                    none.extend(&tuple);
                     doubtful.as_mut().map(|doubtful| doubtful.insert(tuple));
                 }
             }
@@ -290,7 +290,7 @@ impl Pair {
                 .collect();
             for entry in fitting {
                 left.set_fact(entry, hash.unwrap_or_default(), Some(fact));
-                some.extend_from_slice(left.tuple(entry));
+                some.extend(left.tuple(entry));
             }
         }
         for tuple in change.0.plus.chunks(width) {
@@ -300,7 +300,7 @@ impl Pair {
             // A Null matches nothing. Its hash only selects a list for the tuple.
             left.insert_with(tuple, hash.unwrap_or_default(), fact);
             if fact.is_some() == exists {
-                out.plus.extend_from_slice(tuple);
+                out.plus.extend(tuple);
             }
         }
         Ok(out)

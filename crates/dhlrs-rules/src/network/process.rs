@@ -180,7 +180,7 @@ impl Network {
                 let mut window = |tuple: &[Slot], is_added: bool| {
                     let window = Window::of(tests, &view.tuple(tuple));
                     if let Some(next) = window.next(view.now) {
-                        let alarm = (next, id, SmallVec::from_slice(tuple));
+                        let alarm = (next, id, SmallVec::from(tuple));
                         match is_added {
                             true => alarms.insert(alarm),
                             false => alarms.remove(&alarm),

@@ -25,7 +25,7 @@ pub(crate) struct Rows {
     keys: HashMap<Text, Key, FixedState>,
     /// Rows with numbers in their key, grouped by canonical key. Only the greatest row of each entry competes in
     /// `keys`. `2` and `2.0` are the same key, but each keeps its label because stored reactions refer to the label.
-    numbered: HashMap<SmallVec<[Value; 2]>, Rivals, FixedState>,
+    numbered: HashMap<SmallVec<Value, 2>, Rivals, FixedState>,
     /// Rows of a cycle that lost a support in this step.
     doubtful: Vec<Slot>,
     /// The changes that are visible to readers of the store.
@@ -42,7 +42,7 @@ struct Key {
 
 /// Competing rows, in ascending order. Only one takes effect.
 #[derive(Debug, Default)]
-struct Rivals(SmallVec<[Slot; 2]>);
+struct Rivals(SmallVec<Slot, 2>);
 
 impl Rows {
     /// Returns the labels that have several rows, in no fixed order.

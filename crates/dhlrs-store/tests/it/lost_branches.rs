@@ -213,11 +213,11 @@ fn drafts_of_a_clone_do_not_replace_those_of_its_twin() {
 #[test]
 fn a_proof_that_comes_before_the_runs_below_it_leaves_nothing_waiting() {
     let mut mesh = Mesh::with_clone(4);
-    for at in 0..2 {
+    for (at, node) in mesh.nodes[..2].iter_mut().enumerate() {
         for n in 0..40 {
-            mesh.nodes[at].set("shared", format!("{n:05}").repeat(8_000));
+            node.set("shared", format!("{n:05}").repeat(8_000));
         }
-        mesh.nodes[at].set(&format!("fork{at}"), 1);
+        node.set(&format!("fork{at}"), 1);
     }
     mesh.meet(&[0, 2, 1]);
     mesh.nodes[2].set("shared", "on top");

@@ -95,14 +95,14 @@ fn one_image_on_three_devices_is_three_authors() {
     let mut mesh = Mesh::of(4);
     mesh.nodes[0].set("image", 1);
     let image = mesh.nodes[0].disk.clone();
-    for at in 0..3 {
+    for (at, node) in mesh.nodes[..3].iter_mut().enumerate() {
         let mut device = Bench::of(replicated(1, true), resolvers());
         device.disk.clone_from(&image);
         // Each start has other random bytes.
         device.syncs = 10 + at;
         device.restart_as(replicated(1, true), resolvers());
         device.set(&format!("device{at}"), 1);
-        mesh.nodes[at] = device;
+        *node = device;
     }
     (0..3).for_each(|at| mesh.link(at, at + 1));
     let devices = [("device0", "1"), ("device1", "1"), ("device2", "1")];

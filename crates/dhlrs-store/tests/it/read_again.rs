@@ -13,18 +13,18 @@ use crate::mesh::{Mesh, replicated};
 #[test]
 fn a_replay_gives_the_live_state_after_closes_and_drafts() {
     let mut mesh = forked();
-    for at in 0..3 {
-        let hash = mesh.nodes[at].store.state_hash();
-        let revision = mesh.nodes[at].revision();
-        let kept = drafts::count(&mut mesh.nodes[at]);
-        let status = crate::feeds::feeds(&mut mesh.nodes[at]);
+    for (at, node) in mesh.nodes[..3].iter_mut().enumerate() {
+        let hash = node.store.state_hash();
+        let revision = node.revision();
+        let kept = drafts::count(node);
+        let status = crate::feeds::feeds(node);
         let author = if at == 2 { 3 } else { 1 };
-        mesh.nodes[at].restart_as(replicated(author, true), resolvers());
-        assert!(mesh.nodes[at].store.is_open());
-        assert_eq!(mesh.nodes[at].store.state_hash(), hash);
-        assert_eq!(mesh.nodes[at].revision(), revision);
-        assert_eq!(drafts::count(&mut mesh.nodes[at]), kept);
-        let again = crate::feeds::feeds(&mut mesh.nodes[at]);
+        node.restart_as(replicated(author, true), resolvers());
+        assert!(node.store.is_open());
+        assert_eq!(node.store.state_hash(), hash);
+        assert_eq!(node.revision(), revision);
+        assert_eq!(drafts::count(node), kept);
+        let again = crate::feeds::feeds(node);
         let row =
             |row: &dhlrs_wire::FeedRow| (row.feed, row.held, row.reduced, row.head, row.standing);
         assert_eq!(

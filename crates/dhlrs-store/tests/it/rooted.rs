@@ -143,8 +143,8 @@ fn history_is_compacted_where_all_have_seen_it() {
     mesh.link(1, 2);
     mesh.settle();
     for n in 0..400 {
-        for at in 0..3 {
-            mesh.nodes[at].set(&format!("counts.n{at}"), n);
+        for (at, node) in mesh.nodes[..3].iter_mut().enumerate() {
+            node.set(&format!("counts.n{at}"), n);
         }
         if n % 50 == 0 {
             mesh.settle();

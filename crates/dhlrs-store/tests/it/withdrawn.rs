@@ -43,8 +43,8 @@ fn a_process_that_was_cloned_with_its_memory_loses_nothing() {
     mesh.link(1, 2);
     assert_shown(&mut mesh, &[("both", Some("39")), ("first39", Some("39"))]);
     assert_eq!(mesh.nodes[2].store.published().root().len(), 82);
-    for at in 0..3 {
-        mesh.nodes[at].set(&format!("after{at}"), 1);
+    for (at, node) in mesh.nodes[..3].iter_mut().enumerate() {
+        node.set(&format!("after{at}"), 1);
     }
     mesh.settle();
     mesh.assert_equal();

@@ -86,7 +86,7 @@ impl Plant {
     async fn gives_way(&self, name: &str, transfer: impl Future<Output = ()>) {
         let (hub, pump) = self.fields().await;
         let writes = async {
-            for turn in 0.. {
+            for turn in 0..u16::MAX {
                 sleep(Duration::from_secs(23)).await;
                 let (from, to) = if turn % 2 == 0 {
                     (&hub, &pump)

@@ -16,7 +16,7 @@ use crate::{Workspace, XtaskError, install, program};
 /// The beginning of the names of its tests. Each is `topics::BROKER::PROOF`.
 pub(in crate::pipeline) const TESTS: &str = "topics::";
 
-const REQUIREMENTS: [&str; 3] = ["nats-py==2.11.0", "redis==6.4.0", "confluent-kafka==2.12.0"];
+const REQUIREMENTS: [&str; 3] = ["nats-py==2.17.0", "redis==8.2.1", "confluent-kafka==2.16.2"];
 const BROKERS: [&str; 3] = [
     Broker::Nats.name(),
     Broker::Redis.name(),

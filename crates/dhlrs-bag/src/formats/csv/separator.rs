@@ -5,7 +5,7 @@ use ::csv::{ByteRecord, ReaderBuilder};
 use crate::formats::ReadSetting;
 
 // The candidate separators. A single-column table uses the first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Parses a first line such as `sep=;`, which spreadsheets use. Returns the separator and the length of the line.
 pub(super) fn named(text: &[u8]) -> Option<(u8, usize)> {

@@ -462,7 +462,7 @@ impl<R: Read> JsonTokens<R> {
                 let first = self.hex()?;
                 let code = match first {
                     0xd800..=0xdbff => {
-                        for wanted in [b'\\', b'u'] {
+                        for wanted in *b"\\u" {
                             if self.peek()? != Some(wanted) {
                                 return Err(self.not_json("unpaired surrogate in a string"));
                             }

@@ -24,7 +24,7 @@ pub(crate) fn stamp(path: &Path<'_>) -> GuardedEdit {
         }
     };
     let (Ok(last_us) | Err(last_us)) =
-        LAST_US.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last_us| {
+        LAST_US.try_update(Ordering::Relaxed, Ordering::Relaxed, |last_us| {
             Some(next(last_us))
         });
     let attributes = marks::attribute(

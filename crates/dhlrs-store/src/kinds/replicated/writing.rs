@@ -230,7 +230,7 @@ fn stamped(
     mut deps: Vec<Dep>,
     transaction: Vec<Payload>,
 ) -> impl Iterator<Item = NewEvent> + use<> {
-    let stamps: SmallVec<[Stamp; 2]> = (transaction.iter())
+    let stamps: SmallVec<Stamp, 2> = (transaction.iter())
         .map(|payload| next_stamp(clock, now, payload))
         .collect();
     let events = transaction.into_iter().enumerate();

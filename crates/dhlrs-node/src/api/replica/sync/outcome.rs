@@ -89,7 +89,7 @@ impl fmt::Display for SyncObstacle {
 #[error("{message}")]
 pub struct SyncError {
     kind: SyncErrorKind,
-    message: String,
+    message: Box<str>,
     source: Option<Error>,
 }
 
@@ -119,7 +119,7 @@ impl SyncError {
     pub(super) fn new(kind: SyncErrorKind, message: String) -> Self {
         Self {
             kind,
-            message,
+            message: message.into(),
             source: None,
         }
     }
@@ -135,7 +135,7 @@ impl From<Error> for SyncError {
     fn from(cause: Error) -> Self {
         Self {
             kind: SyncErrorKind::Request(cause.kind()),
-            message: cause.to_string(),
+            message: cause.to_string().into(),
             source: Some(cause),
         }
     }
