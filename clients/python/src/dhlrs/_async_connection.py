@@ -6,9 +6,8 @@ import functools
 import inspect
 import itertools
 import ssl
-import sys
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
-from typing import Any, Concatenate, ParamSpec, TypeVar, final
+from typing import Any, Concatenate, final
 
 from . import _following, _reads, _writes
 from ._async_driver import LINGER_S_MAX, AsyncDriver
@@ -22,9 +21,6 @@ from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 _calls = itertools.count()
 
 
@@ -36,7 +32,7 @@ def connect_async(
     timeout_s: float = TIMEOUT_S,
     retry_s: float = RETRY_S,
     tls: ssl.SSLContext | None = None,
-) -> "AsyncConnection":
+) -> AsyncConnection:
     """`connect` for asyncio.
 
     A write waits for the earlier writes whose paths overlap its own. A write that is cancelled may
@@ -54,7 +50,7 @@ class AsyncConnection:
         self._streams = PerLoop(lambda: Streams(nodes))
         self._user = nodes.user
 
-    def store(self, address: str) -> "AsyncDocumentStore":
+    def store(self, address: str) -> AsyncDocumentStore:
         return AsyncDocumentStore(self, Address(address))
 
     async def stores(self) -> dict[str, Any]:
@@ -67,7 +63,7 @@ class AsyncConnection:
         """Stops the watches, waits for the writes that have begun, and closes the sockets."""
         await self.__aexit__()
 
-    async def __aenter__(self) -> "AsyncConnection":
+    async def __aenter__(self) -> AsyncConnection:
         return self
 
     async def __aexit__(self, raised: object = None, *_: object) -> None:
@@ -75,24 +71,24 @@ class AsyncConnection:
         await self._driver.get().aclose(finishes_writes=raised is None)
 
 
-def _reading(
+def _reading[**P, T](
     plan: Callable[Concatenate[Address, P], Plan[T]],
-) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
+) -> Callable[Concatenate[AsyncDocumentStore, P], Coroutine[Any, Any, T]]:
     @functools.wraps(plan)
-    async def method(self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def method(self: AsyncDocumentStore, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await self._driver.get().run(plan(self._address, *args, **kwargs))
 
     return method
 
 
-def _writing(
+def _writing[**P, T](
     plan: Callable[Concatenate[Address, P], Plan[T]],
-) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
+) -> Callable[Concatenate[AsyncDocumentStore, P], Coroutine[Any, Any, T]]:
     """The method numbers its calls and notes their user. An `async def` would do so too late."""
 
     @functools.wraps(plan)
     async def write(
-        self: "AsyncDocumentStore",
+        self: AsyncDocumentStore,
         call: int,
         caller: PendingCaller | None,
         /,
@@ -104,7 +100,7 @@ def _writing(
 
     @functools.wraps(plan)
     def method(
-        self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs
+        self: AsyncDocumentStore, /, *args: P.args, **kwargs: P.kwargs
     ) -> Coroutine[Any, Any, T]:
         caller = self._user.caller_soon() if self._user else None
         return write(self, next(_calls), caller, *args, **kwargs)
@@ -151,7 +147,7 @@ class AsyncDocumentStore:
     fetch = _reading(_reads.fetch)
     fetch_into = _reading(_reads.fetch_into)
 
-    async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record, None]:
+    async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record]:
         page: dict[str, Any] | None = _reads.first_page(query)
         driver = self._driver.get()
         caller = await driver.caller()
@@ -164,7 +160,7 @@ class AsyncDocumentStore:
     @contextlib.asynccontextmanager
     async def lock(
         self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True, wait_s: float | None = None
-    ) -> AsyncGenerator[Lock, None]:
+    ) -> AsyncGenerator[Lock]:
         driver = self._driver.get()
         claim = Claim(self._address, path, ttl_s)
         caller = await driver.caller()
@@ -203,10 +199,10 @@ class AsyncDocumentStore:
                 with contextlib.suppress(Error) if is_cancelled else contextlib.nullcontext():
                     await driver.run_lingering(claim.release(lock), caller)
 
-    def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
+    def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any]:
         return _following.follow(self._streams, self._address, path, query)
 
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
-    ) -> AsyncGenerator[Event, None]:
+    ) -> AsyncGenerator[Event]:
         return _following.watch(self._streams, self._address, path, items)

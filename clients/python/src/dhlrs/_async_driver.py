@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import IO, Any, TypeVar, cast
+from typing import IO, Any, cast
 
 import httpx
 
@@ -20,8 +20,6 @@ from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
 from ._protocol import LANES, Answer, Pause, Plan, Request
 from ._scopes import scope_of
-
-T = TypeVar("T")
 
 LINGER_S_MAX = 0.5
 """The wait of a cancelled task for each request that takes or releases its lock."""
@@ -47,15 +45,15 @@ class AsyncDriver:
         """Binds an operation to the present user. `None`: the token is fixed."""
         return await self._user.caller_soon()() if self._user else None
 
-    async def run(self, plan: Plan[T], caller: Caller | None = None) -> T:
+    async def run[T](self, plan: Plan[T], caller: Caller | None = None) -> T:
         caller = caller or await self.caller()
         return await _drive(plan, lambda request: self._request(request, caller))
 
-    async def run_lingering(self, plan: Plan[T], caller: Caller | None) -> T:
+    async def run_lingering[T](self, plan: Plan[T], caller: Caller | None) -> T:
         """Runs a plan whose request in flight gets some time to end after a cancellation."""
         return await _drive(plan, lambda request: self._lingering_request(request, caller))
 
-    async def write(
+    async def write[T](
         self, call: int, store: Address, plan: Plan[T], pending: PendingCaller | None
     ) -> T:
         """Runs a plan in its turn. Its value is encoded before the wait."""
@@ -138,7 +136,7 @@ class AsyncDriver:
             return await _execute(http, request)
 
 
-async def _drive(
+async def _drive[T](
     plan: Plan[T], execute: Callable[[Request], Awaitable[Answer]], first: Request | None = None
 ) -> T:
     try:

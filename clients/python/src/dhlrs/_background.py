@@ -4,12 +4,9 @@ import asyncio
 import concurrent.futures
 import threading
 from collections.abc import AsyncGenerator, Generator
-from typing import TypeVar
 
 from ._local import PerLoop, check_watcher, process
 from ._streams import Streams
-
-T = TypeVar("T")
 
 
 class Background:
@@ -25,7 +22,7 @@ class Background:
         self._closing = asyncio.Event()
         self._is_closed = False
 
-    def iterate(self, items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
+    def iterate[T](self, items: AsyncGenerator[T]) -> Generator[T]:
         """The loop closes `items` when this generator is dropped."""
         owner = process()
         while True:
@@ -37,7 +34,7 @@ class Background:
                 step = asyncio.run_coroutine_threadsafe(_next(items), self._loop.result())
             try:
                 item = step.result()
-            except (StopAsyncIteration, concurrent.futures.CancelledError):
+            except StopAsyncIteration, concurrent.futures.CancelledError:
                 return
             finally:
                 step.cancel()
@@ -57,5 +54,5 @@ class Background:
         await self._streams.get().aclose()
 
 
-async def _next(items: AsyncGenerator[T, None]) -> T:
+async def _next[T](items: AsyncGenerator[T]) -> T:
     return await anext(items)

@@ -12,7 +12,7 @@ import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 import httpx
 
@@ -54,8 +54,8 @@ class _Alone(enum.Enum):
     IN_DOUBT = enum.auto()
 
 
-_Call: TypeAlias = tuple[Request, bytes, asyncio.Future[Answer | Exception | _Alone]]
-_Kind: TypeAlias = tuple[str, str, bool, float | None, str | None]
+type _Call = tuple[Request, bytes, asyncio.Future[Answer | Exception | _Alone]]
+type _Kind = tuple[str, str, bool, float | None, str | None]
 """The node, the store, whether the calls write, their timeout, and their token."""
 
 
@@ -206,7 +206,7 @@ class Batches:
         try:
             pairs = zip(calls, answer.json, strict=True)
             return [_outcome_of(call[0], own, answer.leader) for call, own in pairs]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise foreign(request, Reply(200, {}, body_of(answer.json))) from None
 
 

@@ -6,18 +6,17 @@ import contextlib
 import inspect
 import json
 import re
-import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ._errors import Error
 from ._local import PerProcess
 
-Token: TypeAlias = str | Callable[[], str | None] | None
-AsyncToken: TypeAlias = Token | Callable[[], Awaitable[str | None]]
-PendingCaller: TypeAlias = Callable[[], Awaitable["Caller"]]
+type Token = str | Callable[[], str | None] | None
+type AsyncToken = Token | Callable[[], Awaitable[str | None]]
+type PendingCaller = Callable[[], Awaitable[Caller]]
 
 REPEATED_BYTES_MAX = 16 << 10
 """A node refuses a token before it reads the body, so the sender of a large one sees no answer."""
@@ -56,7 +55,7 @@ class PresentUser:
         self._newest_call = 0
         """The number of the call that has supplied the newest token."""
 
-    def caller(self) -> "Caller":
+    def caller(self) -> Caller:
         return Caller(self, self.last, self.ask())
 
     def caller_soon(self) -> PendingCaller:
@@ -184,5 +183,5 @@ def _user_of(token: str) -> str:
     try:
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         return f"{claims['iss']}\n{claims['sub']}"
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return token

@@ -5,7 +5,7 @@ import functools
 import ssl
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
-from typing import Any, Concatenate, ParamSpec, TypeVar, final
+from typing import Any, Concatenate, final
 
 from . import _following, _reads, _writes
 from ._background import Background
@@ -19,9 +19,6 @@ from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 
 def connect(
     urls: str | Sequence[str],
@@ -31,7 +28,7 @@ def connect(
     timeout_s: float = TIMEOUT_S,
     retry_s: float = RETRY_S,
     tls: ssl.SSLContext | None = None,
-) -> "Connection":
+) -> Connection:
     """A connection to one node, or to the members of one cluster. Sends no request.
 
     `timeout_s` limits each wait for the network. A request is retried for `retry_s`, at most 45,
@@ -51,7 +48,7 @@ class Connection:
         self._streams = streams = PerLoop(lambda: Streams(nodes))
         self._background = PerProcess(lambda: Background(streams))
 
-    def store(self, address: str) -> "DocumentStore":
+    def store(self, address: str) -> DocumentStore:
         """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`."""
         return DocumentStore(self, Address(address))
 
@@ -68,24 +65,24 @@ class Connection:
         self._background.get().close()
         self._driver.get().close()
 
-    def __enter__(self) -> "Connection":
+    def __enter__(self) -> Connection:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _run(self, plan: Plan[T]) -> T:
+    def _run[T](self, plan: Plan[T]) -> T:
         return self._driver.get().run(plan)
 
-    def _iterate(self, items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
+    def _iterate[T](self, items: AsyncGenerator[T]) -> Generator[T]:
         yield from self._background.get().iterate(items)
 
 
-def _method(
+def _method[**P, T](
     plan: Callable[Concatenate[Address, P], Plan[T]],
-) -> Callable[Concatenate["DocumentStore", P], T]:
+) -> Callable[Concatenate[DocumentStore, P], T]:
     @functools.wraps(plan)
-    def method(self: "DocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def method(self: DocumentStore, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return self._connection._run(plan(self._address, *args, **kwargs))
 
     return method
@@ -126,7 +123,7 @@ class DocumentStore:
     fetch = _method(_reads.fetch)
     fetch_into = _method(_reads.fetch_into)
 
-    def query_all(self, pattern: str, **query: Any) -> Generator[Record, None, None]:
+    def query_all(self, pattern: str, **query: Any) -> Generator[Record]:
         """Yields all records of a query. It takes the options of `query`; `limit` is the page size.
 
         Each page is read at its own revision, so a record whose sort value changes meanwhile can
@@ -143,7 +140,7 @@ class DocumentStore:
     @contextlib.contextmanager
     def lock(
         self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True, wait_s: float | None = None
-    ) -> Generator[Lock, None, None]:
+    ) -> Generator[Lock]:
         """Holds a lock within a `with` block. A thread renews it.
 
         Waiters get it in the order of their arrival, and wait out an outage. It raises
@@ -156,7 +153,7 @@ class DocumentStore:
         caller = driver.caller()
         try:
             lock = driver.run(claim.take(wait, wait_s), caller)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             driver.run(claim.abandon(), caller)
             raise
 
@@ -172,7 +169,7 @@ class DocumentStore:
                 has_ended.set()
                 driver.run(claim.release(lock), caller)
 
-    def follow(self, path: Path = "", **query: Any) -> Generator[Any, None, None]:
+    def follow(self, path: Path = "", **query: Any) -> Generator[Any]:
         """Yields the whole document, `None` while it is missing, now and after each change.
 
         For a pattern, it takes the options of `query`, and yields its results. It may skip values,
@@ -183,7 +180,7 @@ class DocumentStore:
 
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
-    ) -> Generator[Event, None, None]:
+    ) -> Generator[Event]:
         """Yields the state, then each change. A change within a list contains the whole list.
 
         With `items`, the path must be a list. Its state is a list of `Item`, and each change has

@@ -3,7 +3,7 @@
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import IO, TypeVar
+from typing import IO
 
 import httpx
 
@@ -15,8 +15,6 @@ from ._nodes import Nodes
 from ._pool import REQUESTS_MAX, Pool
 from ._protocol import LANES, Answer, Pause, Plan, Request
 from ._sockets import Sockets
-
-T = TypeVar("T")
 
 
 class Driver:
@@ -35,7 +33,7 @@ class Driver:
         """Binds an operation to the present user. `None`: the token is fixed."""
         return self._user.caller() if self._user else None
 
-    def run(self, plan: Plan[T], caller: Caller | None = None) -> T:
+    def run[T](self, plan: Plan[T], caller: Caller | None = None) -> T:
         caller = caller or self.caller()
         return _drive(plan, lambda request: self._request(request, caller))
 
@@ -79,7 +77,7 @@ class Driver:
             return _execute(http, request)
 
 
-def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
+def _drive[T](plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
     try:
         step = next(plan)
         while True:

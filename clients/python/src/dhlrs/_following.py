@@ -14,7 +14,7 @@ from ._streams import Streams
 
 async def follow(
     streams: PerLoop[Streams], store: Address, path: Path, query: dict[str, Any]
-) -> AsyncGenerator[Any, None]:
+) -> AsyncGenerator[Any]:
     options = "whole"
     last = None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
@@ -34,7 +34,7 @@ async def follow(
 
 async def watch(
     streams: PerLoop[Streams], store: Address, path: Path, items: bool
-) -> AsyncGenerator[Event, None]:
+) -> AsyncGenerator[Event]:
     is_pattern = _paths.is_pattern(path)
     decode = _values.decode if is_pattern else _documents.decode
     url = store.url(path) + ("?items" if items else "")

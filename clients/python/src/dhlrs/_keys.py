@@ -5,12 +5,11 @@ A store keeps only the end of each series, so these keys do not limit the rate o
 
 import secrets
 import time
-from typing import TypeAlias
 
 _IDLE_S_MAX = 5.0
 """Then a series ends: two copies of a process, resumed from a snapshot, must not share it."""
 
-Series: TypeAlias = tuple[str, int]
+type Series = tuple[str, int]
 """The prefix of the keys, and the number of the last one."""
 
 

@@ -3,10 +3,8 @@
 import asyncio
 import os
 from collections.abc import Callable
-from typing import Generic, TypeAlias, TypeVar
 
-T = TypeVar("T")
-Process: TypeAlias = tuple[int, int]
+type Process = tuple[int, int]
 
 _forks = 0
 
@@ -32,7 +30,7 @@ def check_watcher(owner: Process) -> None:
         raise RuntimeError("this watch belongs to the parent process: start another after the fork")
 
 
-class PerProcess(Generic[T]):
+class PerProcess[T]:
     """Makes one value for each process. It has no mutex, which a fork could copy while it is held.
 
     A child keeps the values of its ancestors untouched, since closing them can disturb their owners.
@@ -49,7 +47,7 @@ class PerProcess(Generic[T]):
         return self._values[key]
 
 
-class PerLoop(Generic[T]):
+class PerLoop[T]:
     """Makes one value for each event loop, and drops the values of closed loops."""
 
     def __init__(self, make: Callable[[], T]) -> None:

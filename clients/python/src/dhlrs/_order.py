@@ -16,7 +16,7 @@ class Turn:
     call: int
     """Rises with each call."""
     scope: Scope
-    groups: dict[Branch, "_Group"] = field(default_factory=dict)
+    groups: dict[Branch, _Group] = field(default_factory=dict)
     blocked: int = 0
     """The number of its groups that are not the first of their queues."""
     may_begin: asyncio.Event | None = None

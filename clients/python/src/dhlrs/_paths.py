@@ -3,13 +3,12 @@
 import json
 import re
 from collections.abc import Sequence
-from typing import TypeAlias
 from urllib.parse import quote, unquote
 from uuid import UUID
 
 from ._values import checked_label
 
-Path: TypeAlias = str | Sequence[str | UUID]
+type Path = str | Sequence[str | UUID]
 """A string in command-line syntax, or a list of labels, which need no escapes."""
 
 _PLAIN = re.compile(r"[\w-]+(?:\.[\w-]+)*", re.ASCII)

@@ -8,15 +8,17 @@ import contextlib
 import threading
 from collections.abc import Iterator
 from http.cookiejar import CookieJar
-from typing import Any, Generic
+from typing import Any
 
-from ._proxies import Http, client_of
+import httpx
+
+from ._proxies import client_of
 
 REQUESTS_MAX = 64
 """The most requests in flight in one lane. Watches are not counted."""
 
 
-class Pool(Generic[Http]):
+class Pool[Http: (httpx.Client, httpx.AsyncClient)]:
     def __init__(self, kind: type[Http], settings: dict[str, Any]) -> None:
         self._kind: type[Http] = kind
         # A load balancer may keep a connection at one node by a cookie.

@@ -10,7 +10,7 @@ import ssl
 import time
 from collections.abc import Generator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import IO, Any, Literal, TypeAlias, TypeVar
+from typing import IO, Any, Literal
 from urllib.parse import unquote, urlencode
 
 import httpx
@@ -53,7 +53,7 @@ _TOO_LARGE = {
 }
 """Cause and remedy, by the status of an answer that has no error of a node."""
 
-Lane: TypeAlias = Literal["plain", "holder", "waiter"]
+type Lane = Literal["plain", "holder", "waiter"]
 """Each lane has its own bound, so that the renewal of a lock and the wait for one delay nothing."""
 LANES: tuple[Lane, ...] = ("plain", "holder", "waiter")
 
@@ -84,7 +84,7 @@ class Request:
     token: str | None = None
     """The token of this attempt. `None`: the client has a fixed one, or nobody is signed in."""
 
-    def attempt(self, node: str, headers: dict[str, str], timeout_s: float | None) -> "Request":
+    def attempt(self, node: str, headers: dict[str, str], timeout_s: float | None) -> Request:
         # `dataclasses.replace` is slower, and this runs for each request.
         return Request(
             self.method,
@@ -146,7 +146,7 @@ class Reply:
     content: bytes
 
 
-Response: TypeAlias = Reply | httpx.Response
+type Response = Reply | httpx.Response
 
 
 @dataclass(slots=True)
@@ -159,8 +159,7 @@ class Answer:
     incomplete_until: str | None = None
 
 
-T = TypeVar("T")
-Plan: TypeAlias = Generator[Request | Pause, Answer, T]
+type Plan[T] = Generator[Request | Pause, Answer, T]
 
 
 def settings(
@@ -215,7 +214,7 @@ def refusal(request: Request, response: Response) -> Error:
     """The error in a response whose body has been read."""
     try:
         error = error_of(json.loads(response.content), response.status_code)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return foreign(request, response)
     return with_path_hint(error, request.url, request.steps or [request.options])
 

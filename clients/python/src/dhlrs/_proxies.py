@@ -2,12 +2,10 @@
 
 import ipaddress
 import socket
-from typing import Any, TypeVar
+from typing import Any
 from urllib.request import getproxies
 
 import httpx
-
-Http = TypeVar("Http", httpx.Client, httpx.AsyncClient)
 
 _LOOPBACK = ("localhost", "127.0.0.0/8", "::1", "0.0.0.0", "::")
 
@@ -23,7 +21,9 @@ def proxy_of(url: httpx.URL) -> str | None:
     return proxy if "://" in proxy else f"http://{proxy}"
 
 
-def client_of(kind: type[Http], settings: dict[str, Any]) -> Http:
+def client_of[Http: (httpx.Client, httpx.AsyncClient)](
+    kind: type[Http], settings: dict[str, Any]
+) -> Http:
     """Each client needs transports of its own for the `proxies` of the settings."""
     arguments = dict(settings)
     transport: Any = httpx.HTTPTransport if kind is httpx.Client else httpx.AsyncHTTPTransport
@@ -56,7 +56,7 @@ def _address_of(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | No
     """`None`: the host is a name. The system also reads forms such as `127.1`."""
     try:
         numeric = socket.getaddrinfo(host, None, flags=socket.AI_NUMERICHOST)[0][4][0]
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return None
     address = ipaddress.ip_address(numeric)
     return getattr(address, "ipv4_mapped", None) or address

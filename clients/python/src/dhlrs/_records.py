@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from ._local import Process, process
 from ._notes import Note, notes_of
@@ -27,7 +27,7 @@ class Revision(_Outcome):
     number: int
 
     @staticmethod
-    def parse(text: str) -> "Revision":
+    def parse(text: str) -> Revision:
         """Parses `INCARNATION/NUMBER`, which is also the text of a revision."""
         incarnation, _, number = text.partition("/")
         return Revision(incarnation, int(number))
@@ -66,7 +66,7 @@ class Lock:
         return self._owner == process() and time.monotonic() < self.until_s
 
 
-Condition: TypeAlias = Literal["missing", "present"] | Revision | Lock
+type Condition = Literal["missing", "present"] | Revision | Lock
 """The bag node is missing, or present, or unchanged since a revision; or a lock is held."""
 
 

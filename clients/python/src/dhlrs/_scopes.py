@@ -1,12 +1,11 @@
 """The branches that a write can touch. No IO."""
 
 import enum
-from typing import TypeAlias
 
 from ._paths import Address, fixed_labels, text_of
 from ._protocol import Request
 
-Branch: TypeAlias = tuple[str, ...]
+type Branch = tuple[str, ...]
 """The URL of a store, and the labels from its root."""
 
 
@@ -23,7 +22,7 @@ class Access(enum.Enum):
     EXCLUSIVE = enum.auto()
 
 
-Scope: TypeAlias = dict[Branch, Access]
+type Scope = dict[Branch, Access]
 
 
 def scope_of(store: Address, request: Request) -> Scope:

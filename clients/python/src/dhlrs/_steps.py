@@ -16,17 +16,17 @@ class Step:
     json: dict[str, Any]
 
     @staticmethod
-    def set(path: Path, value: Any, *, only_if: Condition | None = None) -> "Step":
+    def set(path: Path, value: Any, *, only_if: Condition | None = None) -> Step:
         """Replaces a value or a branch."""
         return _step("set", path, only_if, value=encode(value))
 
     @staticmethod
-    def remove(path: Path, *, only_if: Condition | None = None) -> "Step":
+    def remove(path: Path, *, only_if: Condition | None = None) -> Step:
         """Removes a bag node with its content, or an attribute."""
         return _step("remove", path, only_if)
 
     @staticmethod
-    def add(path: Path, amount: float | Decimal, *, only_if: Condition | None = None) -> "Step":
+    def add(path: Path, amount: float | Decimal, *, only_if: Condition | None = None) -> Step:
         """Adds to a counter, after all other steps."""
         return _step("add", path, only_if, value=encode(amount))
 
@@ -39,7 +39,7 @@ class Step:
         before: str | None = None,
         after: str | None = None,
         only_if: Condition | None = None,
-    ) -> "Step":
+    ) -> Step:
         """Adds an item to a list, as `DocumentStore.insert` does."""
         position = _given(at=at, before=before, after=after)
         return _step("insert", path, only_if, value=encode(value), **position)
@@ -53,13 +53,13 @@ class Step:
         before: str | None = None,
         after: str | None = None,
         only_if: Condition | None = None,
-    ) -> "Step":
+    ) -> Step:
         """Moves an item, as `DocumentStore.move` does."""
         target = None if to is None else json_of(to)
         return _step("move", path, only_if, **_given(to=target, at=at, before=before, after=after))
 
     @staticmethod
-    def check(path: Path, only_if: Condition) -> "Step":
+    def check(path: Path, only_if: Condition) -> Step:
         """Tests a condition, and changes nothing."""
         return _step("check", path, only_if)
 

@@ -63,7 +63,7 @@ class Streams:
         self._is_stale = asyncio.Event()
         self._is_closed = False
 
-    async def events(self, url: str) -> AsyncGenerator[ServerSentEvent, None]:
+    async def events(self, url: str) -> AsyncGenerator[ServerSentEvent]:
         """The states and changes of one URL. A state replaces the events that still wait."""
         subscription = _Subscription(url)
         owner = process()

@@ -7,7 +7,7 @@ import inspect
 import math
 import os
 from collections.abc import Callable, Mapping
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from typing import Any, Final, SupportsIndex
 from uuid import UUID
@@ -53,7 +53,7 @@ def _parse_time(text: str) -> Timestamp:
 def _format_time(time: datetime) -> str:
     if time.utcoffset() is None:
         raise ValueError(f"the time {time} has no time zone")
-    utc = time.astimezone(timezone.utc)
+    utc = time.astimezone(UTC)
     fraction = f".{utc.microsecond:06}{getattr(time, 'nanosecond', 0):03}"
     return f"{utc:%Y-%m-%dT%H:%M:%S}{fraction}Z"
 
