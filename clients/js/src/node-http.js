@@ -6,7 +6,7 @@ const DISPATCHERS = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.
 
 /** @typedef {Pick<Response, "ok" | "status" | "body"> & { headers: Pick<Headers, "get">, wholeText?: string | null }} Reply */
 
-/** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. Node has it since 20.16. */
+/** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. */
 export const builtIn = (name) => Object(globalThis).process?.getBuiltinModule?.(`node:${name}`);
 
 /** @type {Record<string, unknown>} */
@@ -39,7 +39,8 @@ export function withoutProxy() {
 
 /** @param {any} dispatcher Any doubt counts as a replacement. */
 function isDefault(dispatcher) {
-  if (dispatcher === undefined) return true;
+  // The wrapper passes each call to the dispatcher of version 2.
+  if (dispatcher === undefined || dispatcher.constructor.name === "Dispatcher1Wrapper") return true;
   /** @param {string} name */
   const field = (name) => dispatcher[Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === name) ?? ""];
   const hasNoOptions = Object.values(field("options") ?? [true]).every((option) => option === undefined || option === Infinity);

@@ -70,7 +70,7 @@ export function withOptions(request, { if: condition, ttlMs, reason, signal, ...
   const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);
   if (condition === "missing") headers["If-None-Match"] = "*";
   else if (condition !== undefined && !lock) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
-  // In Node 20, a spread followed by a new member is slower than one that comes last.
+  // In V8, a spread followed by a new member is slower than one that comes last.
   const { method, body, isUntimed } = request;
   return { method, body, isUntimed, query: { reason, lock, ttl, ...request.query }, headers, signal };
 }

@@ -44,7 +44,7 @@ test("each call keeps its outcome, and a lone one goes alone", async (t) => {
   const { store, requests } = await proxy(t);
   await mixedCalls(store);
   assert.deepEqual(requests.map(({ url }) => url), [...Array(3).fill("/api/v2/batches/main"), "/api/v2/stores/main/long", "/api/v2/stores/main/a"]);
-  assert.equal(requests.some(usesFetch), !process.getBuiltinModule);
+  assert.equal(requests.some(usesFetch), false);
 });
 
 test("any refusal of the route causes single requests", async (t) => {
@@ -62,7 +62,7 @@ test("an aborted call leaves its batch alone", async (t) => {
 });
 
 test("a program's own dispatcher gets each call", async (t) => {
-  const name = Symbol.for("undici.globalDispatcher.1");
+  const name = Symbol.for("undici.globalDispatcher.2");
   const usual = globalThis[name];
   globalThis[name] = new usual.constructor({ connections: 1 });
   t.after(() => (globalThis[name] = usual));
@@ -72,9 +72,9 @@ test("a program's own dispatcher gets each call", async (t) => {
 });
 
 test("a call to loopback avoids the proxy that Node takes from the environment", async (t) => {
-  const name = Symbol.for("undici.globalDispatcher.1");
+  const name = Symbol.for("undici.globalDispatcher.2");
   const usual = globalThis[name];
-  // Like the class of Node 24, it is direct only if told so.
+  // Like the class of Node, it is direct only if told so.
   class EnvHttpProxyAgent extends usual.constructor {
     constructor({ noProxy } = {}) {
       super();

@@ -27,7 +27,7 @@ export function exchange({ protocol, hostname, port }: URL, path: string, { meth
     signal: AbortSignal;
 }, bytesMaxOf: (isOk: boolean) => number, onConnected: () => void): Promise<Reply>;
 /** @typedef {Pick<Response, "ok" | "status" | "body"> & { headers: Pick<Headers, "get">, wholeText?: string | null }} Reply */
-/** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. Node has it since 20.16. */
+/** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. */
 export const builtIn: (name: string) => any;
 export type Reply = Pick<Response, "ok" | "status" | "body"> & {
     headers: Pick<Headers, "get">;
