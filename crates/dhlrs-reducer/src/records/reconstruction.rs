@@ -140,12 +140,14 @@ impl<'a> Rebuilder<'a> {
         let mut winners = BTreeMap::from_iter(replacements.map(|child| (child.label(), None)));
         for child in children.iter() {
             if let Some(winner) = winners.get_mut(&child.label()) {
-                *winner = (*winner).max(Some((bid(child), child.home.id())));
+                // As in a cell, an overruled edit wins over a value that the remover had seen.
+                let is_edit = bid(child).is_some_and(|rank| self.edits.contains(&rank));
+                *winner = (*winner).max(Some((is_edit, bid(child), child.home.id())));
             }
         }
         children.retain(|child| {
             let winner = winners.get(&child.label()).copied().flatten();
-            let has_lost = is_shadowing || winner.is_some_and(|(_, id)| id != child.home.id());
+            let has_lost = is_shadowing || winner.is_some_and(|(.., id)| id != child.home.id());
             if has_lost && let Some(edit) = bid(child).filter(|rank| self.edits.contains(rank)) {
                 let value = child.cells.get(&Cell::Scalar).last();
                 self.losers.insert(

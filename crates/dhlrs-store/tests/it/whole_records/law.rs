@@ -101,6 +101,15 @@ fn a_write_of_an_evicted_replica_does_not_settle_half_a_record() {
     history.finish();
 }
 
+#[test]
+fn a_removed_record_keeps_a_replacement_that_has_lost_to_the_remover() {
+    let mut history = History::new();
+    history.step(Verb::Remark, 0, 0);
+    history.step(Verb::DropRemark, 1, 0);
+    history.step(Verb::Remove, 1, 0);
+    history.finish();
+}
+
 struct History {
     mesh: Mesh,
     writes: usize,
