@@ -155,8 +155,25 @@ impl<'a> Rebuilder<'a> {
                     value.map(|(_, value)| value.clone()).unwrap_or_default(),
                 );
             }
+            if has_lost && bid(child).is_some() {
+                self.note_losing_fields(child);
+            }
             !has_lost
         });
+    }
+
+    /// Lists the edits inside a hidden value, for which the record has no place.
+    fn note_losing_fields(&mut self, hidden: &Node) {
+        let Removal { tree, .. } = self.removal;
+        let mut open = Vec::from_iter(tree.nodes.children(hidden));
+        while let Some(node) = open.pop() {
+            open.extend(tree.nodes.children(node));
+            let writes = node.cells.get(&Cell::Scalar).iter();
+            let edits =
+                writes.filter(|(rank, value)| self.edits.contains(rank) && !value.is_null());
+            self.losers
+                .extend(edits.filter(|_| share_label(&node.home).is_none()).cloned());
+        }
     }
 
     /// `None`: the bag node was removed from the record.

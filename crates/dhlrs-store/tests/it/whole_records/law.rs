@@ -110,6 +110,17 @@ fn a_removed_record_keeps_a_replacement_that_has_lost_to_the_remover() {
     history.finish();
 }
 
+#[test]
+fn a_removed_record_lists_a_replacement_that_has_lost_to_another_edit() {
+    for later in [Verb::Remark, Verb::DropRemark] {
+        let mut history = History::new();
+        history.step(Verb::Remark, 2, 0);
+        history.step(later, 1, 0);
+        history.step(Verb::Remove, 0, 0);
+        history.finish();
+    }
+}
+
 struct History {
     mesh: Mesh,
     writes: usize,
