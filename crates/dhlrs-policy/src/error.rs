@@ -27,6 +27,12 @@ pub enum PolicyErrorKind {
     HasPolicy,
     /// The counter has too many shares for a `set`. Remove the counter first.
     TooManyShares,
+    /// The policy cannot merge a value of this type.
+    WrongType,
+    /// The policy `first` keeps another value.
+    Taken,
+    /// The text is too long for the policy `text`.
+    TooLarge,
 }
 
 impl PolicyError {

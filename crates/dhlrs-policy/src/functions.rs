@@ -89,7 +89,7 @@ impl Policies {
         function: impl Fn(&[Sibling]) -> Option<Value> + Send + Sync + 'static,
     ) -> Result<(), PolicyError> {
         let name: PolicyName = name.parse()?;
-        if self.knows(&name) {
+        if self.function(&name).is_some() {
             let message = format!("the policy `{name}` already exists");
             return Err(PolicyError::new(PolicyErrorKind::BadName, message));
         }
@@ -100,7 +100,14 @@ impl Policies {
     /// Whether there is a function of this name.
     #[must_use]
     pub fn knows(&self, name: &PolicyName) -> bool {
-        self.function(name).is_some()
+        self.function(name).is_some() || cfg!(feature = "text") && self.merges_text(name)
+    }
+
+    /// Whether this is the built-in policy `text`. A program's own function of that name takes its place.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn merges_text(&self, name: &PolicyName) -> bool {
+        name.as_str() == "text" && !self.own.contains_key(name)
     }
 
     /// The names of the functions that were added, sorted.

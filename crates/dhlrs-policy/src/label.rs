@@ -3,12 +3,12 @@
 use core::fmt;
 use core::ops::RangeInclusive;
 
-use crate::name::SUM;
+use crate::name::{SUM, TEXT_SHARE};
 use crate::{PolicyName, ShareFault};
 
 const ID_DIGITS: usize = 32;
 
-/// The label `NAME~ID` of a share. NAME is a policy name, or `sum` for a counter. ID has 32 hex digits: the tag of a
+/// The label `NAME~ID` of a share. NAME is a policy name, `sum` for a counter, or `Text` for a merged text. ID has 32 hex digits: the tag of a
 /// process followed by a sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ShareLabel {
@@ -37,6 +37,7 @@ impl ShareLabel {
         }
         let policy = match name {
             SUM => None,
+            TEXT_SHARE => Some(PolicyName::of_text_shares()),
             name => Some(name.parse().ok()?),
         };
         let id = u128::from_str_radix(id, 16).ok()?;
@@ -47,6 +48,13 @@ impl ShareLabel {
     #[must_use]
     pub const fn policy(&self) -> Option<&PolicyName> {
         self.policy.as_ref()
+    }
+
+    /// Whether the share is an edit of a merged text.
+    #[must_use]
+    pub fn is_text(&self) -> bool {
+        self.policy()
+            .is_some_and(|name| name.as_str() == TEXT_SHARE)
     }
 
     /// Whether this is a counter's start share, which a `set` writes.
@@ -69,7 +77,7 @@ impl fmt::Display for ShareLabel {
 pub struct ShareWriter {
     // Invariant: not 0, which is reserved for a counter's start share.
     tag: u64,
-    /// The number of counter shares that this writer has created.
+    /// The number of shares of counters and texts that this writer has created.
     begun: u64,
     /// The counter share that this writer has taken over from a previous process, if any.
     adopted: Option<u128>,
@@ -98,8 +106,7 @@ impl ShareWriter {
     /// Returns the id ranges of the shares that this writer may add to.
     pub(crate) fn ids(self) -> impl Iterator<Item = RangeInclusive<u128>> {
         let first = u128::from(self.tag) << 64;
-        core::iter::once(first..=first | u128::from(u64::MAX))
-            .chain(self.adopted.map(|id| id..=id))
+        core::iter::once(first..=first | u128::from(u64::MAX)).chain(self.adopted.map(|id| id..=id))
     }
 
     pub(crate) fn owns(self, id: u128) -> bool {
@@ -110,6 +117,14 @@ impl ShareWriter {
         ShareLabel {
             policy: Some(policy.clone()),
             id: u128::from(self.tag) << 64,
+        }
+    }
+
+    #[cfg(feature = "text")]
+    pub(crate) fn begin_text_share(&mut self) -> ShareLabel {
+        ShareLabel {
+            policy: Some(PolicyName::of_text_shares()),
+            ..self.begin_share()
         }
     }
 

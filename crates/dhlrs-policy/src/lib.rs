@@ -28,7 +28,7 @@
 //!
 //! In a replicated store, each process writes to its own *share*, a hidden child of the bag node. [`Shares`] converts a
 //! `set` or a counter increment into a write to that share, and merges the shares of a bag node into its value.
-//! [`PolicyBindings`] map paths to policies.
+//! [`PolicyBindings`] map paths to policies. With the feature `text`, the policy `text` merges the edits of a string.
 //!
 //! [`Merge`] is the CRDT interface that [`merge_laws!`] tests. [`LastWriterWins`], [`Siblings`] and [`WithPolicy`]
 //! implement it.
@@ -49,7 +49,10 @@ mod name;
 mod number;
 mod shares;
 mod siblings;
+#[cfg_attr(not(feature = "text"), path = "no_text.rs")]
+mod text;
 mod with_policy;
+mod words;
 
 pub use dhlrs_bag::Value;
 
@@ -69,4 +72,8 @@ pub use number::added;
 pub use number::added_to_float;
 pub use shares::{CONFLICT_ATTRIBUTE, MergedValue, ShareWrite, Shares};
 pub use siblings::{Siblings, Writes};
+#[doc(hidden)]
+pub use text::{inserted_text, rebase_text};
 pub use with_policy::{PolicyState, WithPolicy};
+#[doc(hidden)]
+pub use words::has_several_words;

@@ -13,11 +13,19 @@ pub const POLICY_NAME_BYTES_MAX: usize = 32;
 /// The name in the labels of a counter's shares.
 pub(crate) const SUM: &str = "sum";
 
+/// The name in the labels of a text's shares. No policy can have it, so they differ from those of a program's own
+/// policy `text`.
+pub(crate) const TEXT_SHARE: &str = "Text";
+
 /// The name of a policy: 1 to 32 of the characters `a-z 0-9 _ -`, but not `sum`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PolicyName(Text);
 
 impl PolicyName {
+    pub(crate) fn of_text_shares() -> Self {
+        Self(Text::new(TEXT_SHARE))
+    }
+
     /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {

@@ -6,6 +6,7 @@ use dhlrs_bag::{LIST_ITEMS_MAX, List, Value};
 use crate::counter::{Counter, RunningCount};
 use crate::functions::{call, distinct};
 use crate::number::Number;
+use crate::text::TextShares;
 use crate::{
     Policies, PolicyError, PolicyErrorKind, PolicyName, ShareFault, ShareLabel, ShareWriter,
     Sibling,
@@ -42,7 +43,7 @@ pub struct Shares {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MergedValue {
-    /// The merged value. In a conflict, this is the list of conflicting values.
+    /// The merged value. In a conflict, this is the list of conflicting values, unless one of them is a merged text.
     pub value: Value,
     /// The number of values in conflict. `None`: there is no conflict.
     pub conflict: Option<usize>,
@@ -76,16 +77,43 @@ impl Shares {
     }
 
     /// Returns the distinct values to merge: first the counter's total, then the other values in the total order of
-    /// their events.
+    /// their events. A merged text comes last.
     #[must_use]
     pub fn values(&self) -> Vec<Sibling> {
+        let mut values = self.values_beside_text();
+        if self.has_text() {
+            let (lost, text) = TextShares::of(&self.writes).read();
+            let plain = self.writes.iter().rfind(|(share, _)| share.is_none());
+            let newest = plain
+                .or(self.writes.last())
+                .map(|(_, last)| Sibling::new(Value::Null, last.stamp, last.author));
+            let shown = text.or_else(|| values.pop()).or(newest);
+            values.extend(lost);
+            values.retain(|other| {
+                shown
+                    .as_ref()
+                    .is_none_or(|shown| shown.value != other.value)
+            });
+            values.extend(shown);
+        }
+        values
+    }
+
+    /// Whether a share is an edit of a merged text.
+    #[must_use]
+    pub fn has_text(&self) -> bool {
+        let mut shares = self.writes.iter().filter_map(|(share, _)| share.as_ref());
+        shares.any(ShareLabel::is_text)
+    }
+
+    fn values_beside_text(&self) -> Vec<Sibling> {
         let counter = Counter::of(&self.writes);
         let count =
             (counter.newest).map(|last| Sibling::new(counter.count(), last.stamp, last.author));
         let is_counter = count.is_some();
         let others = self.writes.iter().filter(|(share, write)| match share {
             _ if write.value.is_null() => false,
-            Some(share) => share.policy.is_some(),
+            Some(share) => share.policy.is_some() && !share.is_text(),
             None => !is_counter || Number::of(&write.value).is_none(),
         });
         let others = others.map(|(_, write)| write.clone());
@@ -102,6 +130,13 @@ impl Shares {
             conflict: None,
             lacks: None,
         };
+        if self.has_text() {
+            return Some(MergedValue {
+                conflict: (values.len() > 1).then_some(values.len()),
+                lacks: "text".parse().ok().filter(|_| cfg!(not(feature = "text"))),
+                value: values.pop()?.value,
+            });
+        }
         if values.len() < 2 {
             let has_null = || self.writes.iter().any(|(share, _)| share.is_none());
             let only = values.pop().map(|only| only.value);
@@ -155,7 +190,8 @@ impl Shares {
     ///
     /// # Errors
     ///
-    /// [`TooManyShares`](PolicyErrorKind::TooManyShares) if the bag node is a counter with too many shares for a `set`.
+    /// [`TooManyShares`](PolicyErrorKind::TooManyShares) if the bag node is a counter with too many shares for a `set`,
+    /// and the errors of [`set_text`](Self::set_text).
     pub fn set(
         &self,
         value: &Value,
@@ -170,6 +206,12 @@ impl Shares {
                 value,
             }))
         };
+        if policy.is_some_and(|policy| policies.merges_text(policy)) {
+            return match value.as_text() {
+                Some(text) => self.set_text(text, false, writer, policies),
+                None => write(true, None, value.clone()),
+            };
+        }
         if let Some(policy) = policy.filter(|_| !value.is_null()) {
             return match self.outranks(value, policy, policies) {
                 true => Ok(None),
@@ -195,6 +237,80 @@ impl Shares {
             ),
             false => write(false, Some(ShareLabel::START), counter.restart(value)?),
         }
+    }
+
+    /// Returns the events for a `set` under the policy `text`, or `None` if the `set` has no effect. With `decides`, they
+    /// end a conflict.
+    ///
+    /// # Errors
+    ///
+    /// [`TooLarge`](PolicyErrorKind::TooLarge) if the text grows beyond 256 KiB.
+    pub fn set_text(
+        &self,
+        text: &str,
+        decides: bool,
+        writer: &mut ShareWriter,
+        policies: &Policies,
+    ) -> Result<Option<ShareWrite>, PolicyError> {
+        let shown = self.show(policies);
+        let folds = decides && shown.as_ref().is_some_and(|own| own.conflict.is_some());
+        let old = shown.as_ref().and_then(|own| own.value.as_text());
+        if old == Some(text) && !folds {
+            return Ok(None);
+        }
+        let shares = TextShares::of(&self.writes);
+        shares
+            .set(old.unwrap_or_default(), text, folds, writer)
+            .map(Some)
+    }
+
+    /// Refuses a value that a policy would ignore against its writer's intention, or that it cannot merge.
+    ///
+    /// # Errors
+    ///
+    /// [`Taken`](PolicyErrorKind::Taken) or [`WrongType`](PolicyErrorKind::WrongType).
+    pub fn check(
+        &self,
+        new: &Value,
+        policy: &PolicyName,
+        policies: &Policies,
+    ) -> Result<(), PolicyError> {
+        let refuse = |kind, message: String| Err(PolicyError::new(kind, message));
+        let is_text = |value: &Value| value.as_text().is_some();
+        if new.is_null() {
+            return Ok(());
+        }
+        if policies.merges_text(policy) && !is_text(new) {
+            let message = format!(
+                "the policy `text` merges only strings, and the value has the type {}",
+                new.type_name()
+            );
+            return refuse(PolicyErrorKind::WrongType, message);
+        }
+        let has_rule = ["first", "max", "min"].contains(&policy.as_str());
+        let shown = has_rule.then(|| self.show(policies)).flatten();
+        let Some(old) = shown.filter(|old| old.conflict.is_none() && !old.value.is_null()) else {
+            return Ok(());
+        };
+        if policy.as_str() == "first" && old.value != *new {
+            let message = "it already has another value, which the policy `first` keeps".to_owned();
+            return refuse(PolicyErrorKind::Taken, message);
+        }
+        let is_number =
+            |value: &Value| matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_));
+        let (old_type, new_type) = (old.value.type_name(), new.type_name());
+        let fits = if is_number(new) {
+            is_number(&old.value) || !self.outranks(new, policy, policies)
+        } else {
+            old_type == new_type
+        };
+        if !fits {
+            let message = format!(
+                "the policy `{policy}` cannot compare a value of the type {new_type} with the stored {old_type}: remove that first"
+            );
+            return refuse(PolicyErrorKind::WrongType, message);
+        }
+        Ok(())
     }
 
     /// Whether the current value wins over a new value under a policy.

@@ -34,6 +34,9 @@ const IO_CRATES: &[&str] = &[
 /// A crate, and how many packages `cargo tree -e normal` may show for it, itself included.
 const PACKAGES_MAX: &[(&str, usize)] = &[("dhlrs-path", 1), ("dhlrs-bag", 15)];
 
+/// Libraries that draw a random id only if their caller passes none. The core always passes one.
+const RANDOM_BY_DEFAULT: &[&str] = &["yrs"];
+
 pub(super) fn layers(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
     let layer_of: BTreeMap<&str, Option<u64>> = workspace
         .members()
@@ -119,6 +122,9 @@ fn io_chains(
         };
         if IO_CRATES.contains(&name) {
             chains.push(chain);
+            continue;
+        }
+        if RANDOM_BY_DEFAULT.contains(&name) {
             continue;
         }
         let Some(node) = nodes.get(id) else { continue };

@@ -1,6 +1,17 @@
 //! The policies keep the laws, and the laws catch those that do not.
 
+#![cfg_attr(
+    feature = "text",
+    expect(
+        clippy::unwrap_used,
+        clippy::expect_used,
+        reason = "a test fails by panicking"
+    )
+)]
+
 mod broken;
+#[cfg(feature = "text")]
+mod fuzzed;
 mod last_writer;
 mod shares;
 mod siblings;
