@@ -262,18 +262,21 @@ export class DocumentStore {
 
   /**
    * Replaces the document at a path. With `base`, the document that a form has read, it writes only the difference from it. It then
-   * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value.
+   * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value. Under the merge
+   * policy `text`, it instead places the edits of a string in the stored one.
    *
    * @param {Path} path
    * @param {unknown} value
    * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [options] With `parts`, a large document may take
-   *   several transactions. With `confirm`, a replica writes even the values that it already has.
+   *   several transactions. With `confirm`, a replica writes the unchanged fields too, and closes the conflict of a lost text.
    * @returns {Promise<Written>}
    */
   async set(path, value, { parts, base, confirm, ...options } = {}) {
     if (base !== undefined) {
       const body = `{"base":${formatDocument(base)},"value":${formatDocument(value)}}`;
-      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, confirm }, body }, options);
+      const request = { method: "PUT", query: { base: true, parts, confirm }, body };
+      // A view shows a text at once, so that a controlled input loses no keystroke.
+      return typeof value === "string" ? this.#edit("set", path, request, options, JSON.stringify(value)) : this._write(this._url(path), request, options);
     }
     return this.#edit("set", path, { method: "PUT", query: { parts, confirm }, body: formatDocument(value) }, options);
   }
@@ -581,14 +584,14 @@ export class DocumentStore {
   /**
    * A write that views show at once, unless it has a condition on the data.
    *
-   * @type {(op: Edit["op"], path: Path, request: Request & { body?: string }, options?: WriteOptions) => Promise<Written>}
+   * @type {(op: Edit["op"], path: Path, request: Request & { body?: string }, options?: WriteOptions, shown?: string) => Promise<Written>}
    */
-  #edit(op, path, request, options) {
+  #edit(op, path, request, options, shown = request.body) {
     const written = this._write(this._url(path), request, options, { op });
     if (typeof options?.if !== "string") {
       /** @type {unknown} */
       let value;
-      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(request.body ?? "null"))), written, userChanges: this.#nodes.user?.changes });
+      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(shown ?? "null"))), written, userChanges: this.#nodes.user?.changes });
     }
     return written;
   }

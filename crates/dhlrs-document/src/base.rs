@@ -7,6 +7,7 @@ use dhlrs_bag::document::{Document, Members};
 use dhlrs_bag::{Text, Value, longest_rising};
 use dhlrs_path::Path;
 
+use crate::context::RebaseText;
 use crate::digest::{Digest, digest};
 use crate::error::{PlanError, PlanErrorKind};
 use crate::item_matcher::id;
@@ -18,8 +19,9 @@ pub(crate) fn merged(
     base: &Document,
     saved: &Document,
     stored: &Document,
+    rebase: RebaseText<'_>,
 ) -> Result<Document, PlanError> {
-    let merged = merge(path.as_str(), Some(base), Some(saved), Some(stored))?;
+    let merged = merge(rebase, path.as_str(), Some(base), Some(saved), Some(stored))?;
     Ok(merged.unwrap_or_else(|| saved.clone()))
 }
 
@@ -31,6 +33,7 @@ pub(crate) fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document>
 type Version<'a> = Option<&'a Document>;
 
 fn merge(
+    rebase: RebaseText<'_>,
     path: &str,
     base: Version<'_>,
     saved: Version<'_>,
@@ -53,25 +56,38 @@ fn merge(
         (Some(Object(base)), Some(Object(saved)), Some(Object(stored)))
             if !is_file && continues(saved, base) && continues(stored, base) =>
         {
-            members(path, base, saved, stored)?
+            members(rebase, path, base, saved, stored)?
         }
         (None, Some(Object(saved)), Some(Object(stored)))
             if !is_file && continues(saved, stored) =>
         {
-            members(path, &[], saved, stored)?
+            members(rebase, path, &[], saved, stored)?
         }
         (Some(List(base)), Some(List(saved)), Some(List(stored)))
             if let [Some(base), Some(saved), Some(stored)] =
                 [base, saved, stored].map(|list| Items::of(list)) =>
         {
-            items(path, &base, &saved, &stored)?
+            items(rebase, path, &base, &saved, &stored)?
         }
         _ if [content(base), content(saved)].contains(&content(stored)) => {
             return Ok(saved.cloned());
         }
-        _ => return Err(outdated(path, stored.is_some())),
+        _ => texts(rebase, path, [base, saved, stored])
+            .ok_or_else(|| outdated(path, stored.is_some()))?,
     };
     Ok(Some(merged))
+}
+
+/// Places a form's edits of a text in the stored one. A missing or null base is an empty text.
+fn texts(rebase: RebaseText<'_>, path: &str, versions: [Version<'_>; 3]) -> Option<Document> {
+    let [base, saved, stored] = versions.map(|version| match version {
+        Some(Document::Scalar(value)) => value.as_text(),
+        _ => None,
+    });
+    let is_blank = versions[0].is_none_or(|base| *base == Document::NULL);
+    let base = base.or(is_blank.then_some(""))?;
+    let merged = rebase(&path.parse().ok()?, [base, saved?, stored?])?;
+    Some(Document::Scalar(merged.into()))
 }
 
 /// Whether an object has the variant of an earlier version, and is no other indivisible value.
@@ -93,6 +109,7 @@ pub(crate) fn outdated(path: &str, is_there: bool) -> PlanError {
 }
 
 fn members(
+    rebase: RebaseText<'_>,
     path: &str,
     base: &[(Text, Document)],
     saved: &Members,
@@ -109,7 +126,7 @@ fn members(
     {
         let [base, saved, stored] = versions.each_ref().map(|members| members.get(key).copied());
         let step = Path::ROOT.child(&label_of(key)).unwrap_or_default();
-        let member = merge(&below(path, step.as_str()), base, saved, stored)?;
+        let member = merge(rebase, &below(path, step.as_str()), base, saved, stored)?;
         merged.extend(member.map(|member| (key.clone(), member)));
     }
     Ok(Document::Object(merged))
@@ -139,6 +156,7 @@ impl<'a> Items<'a> {
 
 /// Keeps the stored order. An item that the form has added or moved follows the item that precedes it in the form.
 fn items(
+    rebase: RebaseText<'_>,
     path: &str,
     base: &Items<'_>,
     saved: &Items<'_>,
@@ -169,7 +187,7 @@ fn items(
     for (_, id) in BTreeSet::from_iter(places.into_iter().map(|(id, place)| (place, id))) {
         let step = format!("#{}", saved.index(id).or(base.index(id)).unwrap_or(0));
         let [base, saved, stored] = [base, saved, stored].map(|list| Some(list.by_id.get(id)?.1));
-        merged.extend(merge(&below(path, &step), base, saved, stored)?);
+        merged.extend(merge(rebase, &below(path, &step), base, saved, stored)?);
     }
     Ok(Document::List(merged.into_iter().collect()))
 }

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::base::{self, by_key};
 use crate::content::Writer;
+use crate::context::RebaseText;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::UniqueLabels;
 use crate::planter::Style;
@@ -77,7 +78,7 @@ impl StoredCopy {
                 let stored = stored.ok_or_else(|| base::outdated(self.path.as_str(), false))?;
                 writer.update(
                     &self.inner,
-                    &base::merged(&self.path, base, value, &stored)?,
+                    &base::merged(&self.path, base, value, &stored, &|_, _| None)?,
                 )
             }
             _ => Err(invalid("only the store can plan this step")),
@@ -195,8 +196,13 @@ impl Basis {
     }
 
     /// Returns the old content with the changes that lead from `base` to `value`.
-    pub fn merged(&self, base: &Document, value: &Document) -> Result<Document, PlanError> {
-        base::merged(&self.copy.path, base, value, &self.seen)
+    pub fn merged(
+        &self,
+        base: &Document,
+        value: &Document,
+        rebase: RebaseText<'_>,
+    ) -> Result<Document, PlanError> {
+        base::merged(&self.copy.path, base, value, &self.seen, rebase)
     }
 
     /// Returns the edits that store the new value, and keep all that the type does not declare.

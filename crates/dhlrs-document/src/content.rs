@@ -184,7 +184,13 @@ impl<'a> Writer<'a> {
         let old = self.tree.stored_node(path);
         let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
         self.style.check_size(old)?;
-        let merged = base::merged(path, base, value, &Document::of(old))?;
+        let merged = base::merged(
+            &by_labels(path, Some(old)),
+            base,
+            value,
+            &Document::of(old),
+            self.style.context.rebase_text,
+        )?;
         // The merge can form a `$file` from stored data. Only those that the caller has sent are checked for its rights.
         let sent = LazyCell::new(|| files::changed_hashes(Some(base), value));
         let of_store = self.style.context;

@@ -8,6 +8,9 @@ use dhlrs_path::Path;
 
 use crate::LabelSeed;
 
+/// Gets a path, and the base, the saved and the stored text. `None`: the texts at that path do not merge.
+pub type RebaseText<'a> = &'a dyn Fn(&Path<'_>, [&str; 3]) -> Option<String>;
+
 /// The default describes a transaction in an owned tree without TTLs.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
@@ -22,6 +25,8 @@ pub struct Context<'a> {
     pub confirms: bool,
     /// Whether a merge policy applies to the value at a path. It would not apply to a bag.
     pub has_policy: &'a dyn Fn(&Path<'_>) -> bool,
+    /// Merges two edits of the text at a path, if its policy can.
+    pub rebase_text: RebaseText<'a>,
     pub seed: LabelSeed<'a>,
     /// Whether a bag node has a TTL. `None`: no bag node has one.
     pub has_ttl: Option<&'a dyn Fn(NodeId) -> bool>,
@@ -42,6 +47,7 @@ impl Default for Context<'_> {
             is_untyped: false,
             confirms: false,
             has_policy: &|_| false,
+            rebase_text: &|_, _| None,
             seed: LabelSeed::default(),
             has_ttl: None,
             is_drafted: &|_| false,

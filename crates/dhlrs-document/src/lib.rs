@@ -51,7 +51,7 @@ mod seen;
 mod whole;
 
 pub use basis::{Basis, StoredCopy};
-pub use context::Context;
+pub use context::{Context, RebaseText};
 pub use difference::changed_attributes;
 pub use dotted::check_dotted;
 pub use error::{PlanError, PlanErrorKind};

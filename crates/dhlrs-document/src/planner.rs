@@ -5,7 +5,7 @@ mod plain_set;
 
 use std::borrow::Cow;
 
-use dhlrs_bag::document::Action;
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{
     Bag, BagNode, Branch, Content, Edit, GuardedEdit, NodeId, Position, Precondition, Value,
@@ -213,6 +213,13 @@ impl<'a> Planner<'a, '_> {
         is_whole
     }
 
+    /// Makes a replica write a record whole if it must be new, so that it does not mix with another replica's record.
+    fn create_whole(&mut self, path: &Path<'static>, condition: Option<Precondition>) {
+        if self.style.context.is_replica && condition == Some(Precondition::Missing) {
+            self.plan.whole.push(path.clone());
+        }
+    }
+
     fn convert(&mut self, step: &'a GuardedEdit) -> Result<(), PlanError> {
         if self.take_whole(&step.edit) {
             self.push_all(
@@ -304,6 +311,17 @@ impl<'a> Planner<'a, '_> {
             self.note_position(given, path);
         }
         let path = planned.edit.path();
+        if let Edit::Set {
+            content: Some(Content::Branch(branch)),
+            ..
+        } = &planned.edit
+        {
+            let has_value = branch
+                .rows()
+                .iter()
+                .any(|row| row.depth == 0 && row.value.is_some());
+            self.create_whole(path, precondition.filter(|_| has_value));
+        }
         let node = || {
             self.fork
                 .tree()
@@ -394,6 +412,12 @@ impl<'a> Planner<'a, '_> {
             );
         }
         precondition.map_or(Ok(()), |condition| self.require(path, condition))?;
+        if let Action::Set(Document::Object(fields), _) = action {
+            let has_value = fields
+                .iter()
+                .any(|(_, field)| !matches!(field, Document::Object(_)));
+            self.create_whole(path, precondition.filter(|_| has_value));
+        }
         if matches!(action, Action::Set(_, placement) if placement.position.is_some()) {
             self.note_position(given, path);
         }

@@ -4,6 +4,7 @@ mod link_events;
 mod status;
 mod step;
 mod store_outputs;
+pub(crate) mod undelivered;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -220,14 +221,21 @@ impl Engine {
         self.stores.iter().map(|(_, store)| store)
     }
 
-    /// Returns each neighbour that can send the signed attributions of a store, with the id of its link, and whether the
+    /// Notes the neighbour that has answered at one of the URLs that the process connects to.
+    pub fn note_dialled(&mut self, url: &str, node: &NodeName) {
+        self.stores
+            .iter_mut()
+            .for_each(|store| store.note_dialled(url, node));
+    }
+
+    /// Returns each neighbour that has a replica of a store, with the id of its link, and whether the
     /// link is slow.
     #[must_use]
-    pub fn attribution_links(
+    pub fn replica_links(
         &self,
         store: &StoreName,
     ) -> Vec<(u64, std::sync::Arc<dhlrs_link::Peer>, bool)> {
-        let links = self.replication.attribution_links(store);
+        let links = self.replication.replica_links(store);
         links
             .map(|(id, peer)| (id.0, peer.clone(), self.peers.is_slow(peer)))
             .collect()
@@ -353,6 +361,9 @@ impl Engine {
     /// input.
     pub fn open_topic(&mut self, store: &StoreName, node: NodeName, key: PublicKey) -> FeedLinkId {
         let link = self.replication.next_link_id();
+        if let Some(store) = self.stores.get_mut(store) {
+            store.note_dialled(node.as_str(), &node);
+        }
         self.replication
             .topics
             .open(link, store, Neighbour { node, key });

@@ -65,6 +65,7 @@ pub use client::outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
 pub use client::remote_reads::REMOTE_RESOLVER;
 pub use config::Config;
 pub use engine::Engine;
+pub use engine::undelivered::Undelivered;
 pub use peers::relaying::Relaying;
 pub use port::{CallId, Input, Output, ToTopic, Turn, Write};
 pub use replication::topic_sync::checkpoints::checkpoint_records;

@@ -19,7 +19,7 @@ use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::Input as StoreInput;
-use dhlrs_store::{Gossip, Neighbour};
+use dhlrs_store::{Authority, Gossip, Neighbour};
 use dhlrs_wire::access::{Right, writable_paths};
 use dhlrs_wire::{Message, Problem};
 
@@ -150,7 +150,8 @@ impl Replication {
     }
 
     /// Passes gossip from a neighbour to its store. Replicas send their gossip to all neighbours, so gossip about a
-    /// store that this process lacks is not an error, unless this process has a store with the same name.
+    /// store that this process lacks is not an error, unless this process has a store with the same name. Its first
+    /// message gets an empty one as the answer.
     pub(crate) fn receive(
         &mut self,
         router: &mut Router<'_>,
@@ -167,10 +168,21 @@ impl Replication {
         let Some(store) = router.stores.with_id(store_id).cloned() else {
             let is_first = link.unknown_ids.is_empty();
             if link.unknown_ids.len() < UNKNOWN_IDS_MAX && link.unknown_ids.insert(*store_id) {
+                if !bytes.is_empty() {
+                    link.send(router, *store_id, Vec::new());
+                }
                 self.compare_roots(router, peer, store_id, is_first);
             }
             return;
         };
+        if bytes.is_empty() {
+            return router.store_input(&store, StoreInput::LinkWithoutStore(id));
+        }
+        let own = router.stores.get(&store).filter(|own| own.is_open());
+        let is_other_kind = own.is_some_and(|own| own.authority() != Authority::Replicated);
+        if is_other_kind && link.unknown_ids.insert(*store_id) {
+            link.send(router, *store_id, Vec::new());
+        }
         if !router.peers.has_store(peer, Right::Read, &store) {
             if link.denied_stores.insert(store.clone()) {
                 router.warn(format!("store {store}: {}", denied_copy(peer)));
@@ -280,8 +292,8 @@ impl Replication {
         }
     }
 
-    /// Returns the links to the replicas of a store that can send signed attributions.
-    pub(crate) fn attribution_links(
+    /// Returns the links to the replicas of a store.
+    pub(crate) fn replica_links(
         &self,
         store: &StoreName,
     ) -> impl Iterator<Item = (FeedLinkId, &Arc<Peer>)> {

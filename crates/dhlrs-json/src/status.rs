@@ -104,6 +104,12 @@ fn detailed_store(status: &Status, own: &StoreStatus) -> Json {
     if own.phase != PartPhase::Starting && (has_topic || !own.forwards.is_empty()) {
         row["backlogs"] = own.backlogs.iter().map(backlog_value).collect();
     }
+    if let Some(conflicts) = own.conflicts {
+        row["conflicts"] = conflicts.into();
+    }
+    if !own.delaying_compaction.is_empty() {
+        row["delaying_compaction"] = own.delaying_compaction.clone().into();
+    }
     if !own.indexes.is_empty() {
         row["indexes"] = own.indexes.iter().map(index_value).collect();
     }

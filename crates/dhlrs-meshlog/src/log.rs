@@ -201,7 +201,8 @@ impl Log {
         };
         let (seq, previous) = self.end_of(&author_of(&self.identity));
         let event = Event::field_set(&self.identity, (seq + 1, previous), stamp, payload)?;
-        let id = (event.line.len() <= OWN_EVENT_BYTES_MAX && !self.is_full()).then_some(event.id)?;
+        let id =
+            (event.line.len() <= OWN_EVENT_BYTES_MAX && !self.is_full()).then_some(event.id)?;
         self.append(event, None);
         Some(id)
     }

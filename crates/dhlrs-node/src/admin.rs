@@ -286,6 +286,15 @@ impl Administration {
                 .into());
             }
             AdminRequest::Welcome => self.welcome(caller).await?,
+            AdminRequest::WelcomeBrowser => {
+                let welcome = self.welcome(caller).await?;
+                self.stores.note_browser(caller).await?;
+                welcome
+            }
+            AdminRequest::Leave => {
+                self.stores.retire(caller).await?;
+                AdminReply::Edited(AccessChange::default())
+            }
             AdminRequest::Rights { unless } => {
                 let file = self.file()?;
                 if unless.is_none() && file.is_member {

@@ -3,6 +3,7 @@
 mod admission;
 pub(crate) mod builder;
 mod checks;
+mod delivery;
 pub(crate) mod joining;
 mod start;
 mod store_plan;
@@ -16,6 +17,7 @@ use dhlrs_wire::{RefusalKind, Status, TopicStatus};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
+use crate::api::attachments::offers::Offers;
 use crate::api::node_handle::NodeHandle;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::entropy::random_bytes;
@@ -42,6 +44,7 @@ pub struct Node {
     // Listeners and dialers; they end with the node.
     outside: Tasks,
     linker: Linker,
+    offers: Offers,
     /// The ports of the strong stores, until they are taken.
     ports: Vec<StrongPort>,
 }
@@ -106,6 +109,7 @@ impl Node {
         running: Running,
         outside: Tasks,
         linker: Linker,
+        offers: Offers,
         ports: Vec<StrongPort>,
     ) -> Self {
         Self {
@@ -113,6 +117,7 @@ impl Node {
             running,
             outside,
             linker,
+            offers,
             ports,
         }
     }
@@ -275,10 +280,14 @@ impl Node {
         NodeError::new(NodeErrorKind::Closed, self.shared.closed().to_string())
     }
 
-    /// Stops the node. It ends its request sessions at remote stores, notifies its neighbours, sends the accepted messages,
+    /// Stops the node. It first waits up to 3 s until its connected peers have the writes and files of its replicas, the
+    /// writes of its forwards and triggers, and the releases of dropped locks. It logs the rest.
+    ///
+    /// It then ends its request sessions at remote stores, notifies its neighbours, sends the accepted messages,
     /// and finishes the disk writes in flight. A store with many new changes also writes a checkpoint, which shortens its
     /// next start. Returns when no part of the node runs any more.
     pub async fn shutdown(mut self) {
+        delivery::deliver(&self.shared, &self.offers, !self.listen_urls().is_empty()).await;
         self.outside.shutdown().await;
         let (stopped, has_stopped) = oneshot::channel();
         if self

@@ -1,6 +1,7 @@
 //! Turns the edits of a local write into the tree ops of its events.
 
 pub(crate) mod attempt;
+pub(crate) mod callers;
 pub(crate) mod confirmations;
 pub(crate) mod contents;
 pub(crate) mod dependencies;

@@ -229,6 +229,15 @@ impl IntentError {
         }
     }
 
+    /// The error of a counter or a merge policy, if that is the cause.
+    #[must_use]
+    pub const fn as_policy(&self) -> Option<&PolicyError> {
+        match &self.refusal {
+            Refusal::Policy(_, source) => Some(source),
+            _ => None,
+        }
+    }
+
     pub(crate) const fn policy(at: Path<'static>, source: PolicyError) -> Self {
         Self {
             refusal: Refusal::Policy(at, source),
@@ -249,7 +258,9 @@ impl IntentError {
             Refusal::Stale(_) => IntentErrorKind::Stale,
             Refusal::ConflictsFull(_) => IntentErrorKind::ConflictsFull,
             Refusal::Policy(_, source) => match source.kind() {
-                PolicyErrorKind::TooManyShares => IntentErrorKind::TooLarge,
+                PolicyErrorKind::TooManyShares | PolicyErrorKind::TooLarge => {
+                    IntentErrorKind::TooLarge
+                }
                 _ => IntentErrorKind::Policy,
             },
         }

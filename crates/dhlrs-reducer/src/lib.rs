@@ -55,6 +55,8 @@ pub use compaction::traces::Divergence;
 pub use comparison::MissingWrite;
 pub use edits::attempt::{Attempt, PART_EVENTS_MAX, TRANSACTION_BYTES_MAX};
 #[doc(hidden)]
+pub use edits::callers::Repetition;
+#[doc(hidden)]
 pub use edits::replacements::Replacements;
 pub use error::{CheckpointError, CheckpointErrorKind, IntentError, IntentErrorKind};
 pub use fault::Fault;

@@ -305,8 +305,7 @@ impl Network {
             _ => {}
         }
         if let Some(next) = window.next(now) {
-            self.alarms
-                .insert((next, node, SmallVec::from(tuple)));
+            self.alarms.insert((next, node, SmallVec::from(tuple)));
         }
     }
 

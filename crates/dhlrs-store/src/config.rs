@@ -147,7 +147,7 @@ pub struct ControlKeeper {
     /// allowed.
     pub admins: Vec<PublicKey>,
     /// How long compaction waits for an author before the root-key node closes the author's feed, in ms. `None`:
-    /// authors are never evicted automatically.
+    /// only browsers are evicted automatically, after 30 days.
     pub evict_after_ms: Option<u64>,
     /// The number of events after which the root-key node compacts history. The threshold is higher for a store with
     /// many bag nodes. See [`MARK_EVENTS`].
@@ -162,7 +162,7 @@ pub struct ControlKeeper {
 
 impl ControlKeeper {
     /// Returns the default configuration for a root key: only admins of the node may send control requests,
-    /// and authors are never evicted automatically.
+    /// and only browsers are evicted automatically.
     #[must_use]
     pub fn new(signer: Arc<dyn Signer>) -> Self {
         Self {

@@ -571,6 +571,7 @@ impl Replay for Kind {
             | Record::Replacing(..)
             | Record::Sealed(_)
             | Record::DraftsDropped
+            | Record::Fact(_)
             | Record::Merged { .. } => match self {
                 Self::Replicated(own) => own.replica.replay(head, record),
                 _ => {

@@ -375,6 +375,9 @@ impl Store {
             Input::Source(..) if !state.is_open() => {}
             Input::Source(source) => self.kind.source(now, *source),
             Input::SlowLink(link) => self.change_link(now, link, |met| met.is_slow = true),
+            Input::LinkWithoutStore(link) => {
+                self.change_link(now, link, |met| met.lacks_store = true)
+            }
             Input::LimitedLink(link, paths) => {
                 self.change_link(now, link, |met| met.writable = Some(paths))
             }

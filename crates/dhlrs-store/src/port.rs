@@ -71,6 +71,8 @@ pub enum Input {
     Source(Box<Source>),
     /// The link that [`Gossip::Opened`] has just reported is slow.
     SlowLink(FeedLinkId),
+    /// The neighbour at this link has answered that it has no replica of the store.
+    LinkWithoutStore(FeedLinkId),
     /// The neighbour at this link may write only these paths. Its events are dropped unless its grant lies within one
     /// of the paths.
     LimitedLink(FeedLinkId, Vec<Path<'static>>),

@@ -14,10 +14,11 @@ pub(crate) mod schedule;
 pub(crate) mod session;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_bag::Snapshot;
-use dhlrs_path::StoreAddress;
+use dhlrs_path::{NodeName, StoreAddress};
 use dhlrs_policy::Policies;
 use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision};
 
@@ -74,12 +75,24 @@ pub(crate) struct State {
     pub(crate) saves_drafts: bool,
     /// Whether a replica refuses writes.
     pub(crate) is_read_only: bool,
+    /// Whether the process is about to stop, and a replica takes no more events.
+    pub(crate) is_leaving: bool,
+    pub(crate) dialled: DialledPeers,
     pub(crate) memory: MemoryState,
     /// The functions that merge concurrent values of a replica.
     pub(crate) policies: Policies,
     pub(crate) names: Names,
     /// The sequence number of the last outgoing request.
     last_errand: u64,
+}
+
+/// The URLs and the topics through which a process looks for other replicas.
+#[derive(Debug, Default)]
+pub(crate) struct DialledPeers {
+    /// Their number.
+    pub(crate) expected: usize,
+    /// The neighbour that has last answered at each of them.
+    pub(crate) answered: BTreeMap<String, NodeName>,
 }
 
 /// The tree that readers see. All of it is in the log, and synced unless the store defers syncs.
@@ -132,6 +145,8 @@ impl State {
             continues_shares: false,
             saves_drafts: false,
             is_read_only: false,
+            is_leaving: false,
+            dialled: DialledPeers::default(),
             memory: MemoryState::default(),
             policies: Policies::default(),
             names: Names::new(config.entropy),

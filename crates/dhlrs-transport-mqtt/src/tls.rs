@@ -25,11 +25,10 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
         Some(pem) => CertificateDer::pem_slice_iter(pem).flatten().collect(),
         None => rustls_native_certs::load_native_certs().certs,
     });
-    let builder =
-        ClientConfig::builder_with_provider(Arc::new(dhlrs_dial::tls_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(unusable("the TLS versions"))?
-            .with_root_certificates(roots);
+    let builder = ClientConfig::builder_with_provider(Arc::new(dhlrs_dial::tls_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(unusable("the TLS versions"))?
+        .with_root_certificates(roots);
     match (login.get("certificate"), login.get("key")) {
         (None, None) => Ok(builder.with_no_client_auth()),
         (Some(certificate), Some(key)) => {

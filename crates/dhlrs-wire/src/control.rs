@@ -42,6 +42,11 @@ pub enum ControlRequest {
         /// The record's id.
         id: EventId,
     },
+    /// Declares that an author is a browser, which is evicted after an absence of 30 days by default.
+    Browser {
+        /// The author.
+        author: PublicKey,
+    },
 }
 
 /// The status of a replica with respect to its store's control log.

@@ -74,6 +74,8 @@ pub enum Extra {
     Untyped,
     /// A replica writes the new content at this path whole, so that it does not merge with concurrent writes.
     Whole(#[serde(with = "text")] Path<'static>),
+    /// The write stores a message of a topic, whose sender gets no answer.
+    FromTopic,
 }
 
 /// The time to live (TTL) of a bag node.

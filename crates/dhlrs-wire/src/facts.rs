@@ -295,6 +295,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Series(_)
         | Extra::Literal
         | Extra::Untyped
+        | Extra::FromTopic
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

@@ -290,8 +290,8 @@ kinds! {
     JwksFailing, "jwks_failing", "check the provider and the `jwks` line; this node uses the keys that it already has, and retries automatically";
     /// A replica has little or no room for the open conflicts of compacted history.
     ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
-    /// Another replica has removed records while this replica edited them.
-    EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists the records; resolve them with its option --restore or --dismiss";
+    /// Edits of this replica have lost to a removal of their record, or to another text.
+    EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists them; restore or dismiss a record with that command, and choose a text with `dhlrs set --confirm`";
     /// A replica that is configured to fetch all attachments cannot fetch some of them.
     AttachmentsMissing, "attachments_missing",
         "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";

@@ -1,5 +1,6 @@
 //! The sender and the purpose of a write. Logs, spools and topics store the reasons, so their words are a format.
 
+use crate::extra::Extra;
 use crate::intent::Intent;
 
 /// The reason of a restore to which rules must not react.
@@ -35,6 +36,12 @@ impl Intent {
         } else {
             WriteOrigin::Forward
         }
+    }
+
+    /// Whether a person or a program has sent the write, and can act on a refusal.
+    #[must_use]
+    pub fn is_of_caller(&self) -> bool {
+        self.origin() == WriteOrigin::Caller && !self.extras.contains(&Extra::FromTopic)
     }
 }
 

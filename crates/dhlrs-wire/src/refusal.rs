@@ -153,6 +153,10 @@ pub enum RefusalCause {
     AddUnderPolicy,
     /// A changed record fails a check of the store.
     FailedCheck,
+    /// A new replica cannot tell yet whether a bag node is missing.
+    NotCaughtUp,
+    /// The process is a browser, which takes no writes from its neighbours.
+    BrowserReplica,
 }
 
 /// Why a request was refused. A refusal from another process carries no underlying source error.

@@ -118,6 +118,11 @@ pub struct StoreStatus {
     pub backlogs: Vec<BacklogReport>,
     /// The indexes of the store. Empty unless the request asks for details.
     pub indexes: Vec<IndexReport>,
+    /// At the root-key node, the names of up to 32 authors for which the next compaction waits. An author whose name is
+    /// unknown has its key. Empty unless the request asks for details.
+    pub delaying_compaction: Vec<String>,
+    /// The number of open conflicts of a replica. `None`: they were not counted.
+    pub conflicts: Option<u64>,
 }
 
 impl StoreStatus {

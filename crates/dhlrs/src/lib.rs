@@ -81,6 +81,7 @@
 //! | feature | adds |
 //! |---|---|
 //! | `websocket`, `tcp` (default) | links over `ws://`, `wss://` and `tcp://` |
+//! | `text` (default) | the merge policy `text` |
 //! | `nats`, `redis`, `kafka`, `kafka-tls` | links and topics over those brokers |
 //! | `mqtt` | readings from, and commands to, devices at an MQTT broker |
 //! | `reticulum`, `meshlog` | links over a radio mesh; the bridge to meshlogd |

@@ -45,7 +45,7 @@ def replace(
 ) -> Plan[Revision]:
     """Replaces a document. With `parts`, a large one may take several transactions.
 
-    With `confirm`, a replica writes even the values that it already has.
+    With `confirm`, a replica writes the unchanged fields too, and closes a text's conflict.
 
     With `base`, the document that a form has read, it writes only the difference from it. It fails
     with `precondition_failed` if the record is gone, or if a changed field has got a third value.

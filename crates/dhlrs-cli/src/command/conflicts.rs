@@ -109,7 +109,7 @@ pub enum PolicyAction {
         /// MACHINE/PROCESS/STORE/PATTERN or '//STORE/PATTERN'
         #[arg(value_name = "PATTERN")]
         target: PatternTarget,
-        /// The policy: last, max, min, first, all, or the name of a custom merge function that the node has registered
+        /// The policy: last, max, min, first, all, text, or the name of a custom merge function that the node has registered
         #[arg(value_name = "NAME", value_parser = parse_policy)]
         name: PolicyName,
         /// The connection options.
@@ -159,6 +159,6 @@ fn parse_amount(text: &str) -> Result<Value, Failure> {
 fn parse_policy(text: &str) -> Result<PolicyName, Failure> {
     text.parse().map_err(|cause: dhlrs::policy::PolicyError| {
         Failure::new(FailureKind::Usage, cause.to_string())
-            .hint("the built-in policies are last, max, min, first and all; for a counter, use `dhlrs add`")
+            .hint("the built-in policies are last, max, min, first, all and text; for a counter, use `dhlrs add`")
     })
 }

@@ -467,11 +467,13 @@ pub(super) const POLICY: &str = "\
 A policy decides the result of concurrent writes in a replicated store:
   last      last-writer-wins; this is the default
   max, min  the largest or smallest value wins; setting a value that would lose has no effect
-  first     the earliest write wins; `set` has no effect until the value is removed
+  first     the earliest write wins; a `set` of another value fails until the value is removed
   all       all values are returned as a list; the attribute `conflict` contains their count
+  text      concurrent edits of a string merge, word by word
 
 Examples:
   dhlrs policy set '//field/wells.*.peak' max
+  dhlrs policy set '//team/notes.*.body' text
   dhlrs policy list '//field'
   dhlrs policy rm '//field/wells.*.peak'";
 

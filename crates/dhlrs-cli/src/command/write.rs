@@ -66,10 +66,10 @@ pub struct SetArgs {
     /// Keeps the line break of a single line from stdin; several lines always keep theirs
     #[arg(long, conflicts_with = "stdin")]
     pub keep_newline: bool,
-    /// In a replicated store: writes the value even if the replica already has the same value
+    /// In a replicated store: makes the write a decision
     ///
-    /// The value gets a new timestamp, and so wins over older writes from other replicas that have not arrived yet.
-    /// Without this option, setting an unchanged value is a no-op.
+    /// The unchanged fields of a record get new timestamps too, and so win over older writes from other replicas that have
+    /// not arrived yet. The conflict of a lost text is closed.
     #[arg(long)]
     pub confirm: bool,
     /// Also writes the time of arrival to the attribute `at`, so that equal readings count as changes

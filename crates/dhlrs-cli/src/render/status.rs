@@ -79,6 +79,14 @@ pub fn status_text(status: &Status) -> String {
             counted(*sessions, "session"),
             counted_as(*watches, "watch", "watches"),
         ));
+        let conflicts = store.conflicts.filter(|count| *count > 0);
+        lines.extend(conflicts.map(|count| format!("  conflicts {count} open")));
+        if !store.delaying_compaction.is_empty() {
+            lines.push(format!(
+                "  compaction waits for {}",
+                store.delaying_compaction.join(", ")
+            ));
+        }
         lines.extend(store.forwards.iter().map(|forward| {
             let (pattern, to) = (&forward.pattern, &forward.store);
             format!(

@@ -90,7 +90,7 @@ async fn remark_bags(
         let hint = format!("{example}: bind the policy to the values, such as {pattern}.FIELD");
         remark(
             "policy_on_bag",
-            "a policy has no effect on a bag",
+            "a policy merges only values, so a new bag at its path is refused",
             &hint,
             json,
         );
@@ -129,7 +129,7 @@ async fn list_policies(
 fn remark_unknown(name: &str, json: bool) {
     let message =
         format!("this node has no function `{name}`, so it shows concurrent values as a conflict");
-    let hint = "the built-in policies are last, max, min, first and all; a Rust program can add others with StoreOptions::policy";
+    let hint = "the built-in policies are last, max, min, first, all and text; a Rust program can add others with StoreOptions::policy";
     remark("unknown_policy", &message, hint, json);
 }
 

@@ -76,6 +76,10 @@ fn not_in_sync(error: SyncError) -> Failure {
             Invalid,
             "run `dhlrs invite NAME` at the root-key node, and start the replica that is cut off with --join and the same data directory",
         ),
+        SyncErrorKind::Files => (
+            Timeout,
+            "keep this node until `dhlrs sync` succeeds; check the peer's --blob-quota, and this node's rights there",
+        ),
         SyncErrorKind::NoPeer => (
             Timeout,
             "connect this replica's node to a node that has the store (`dhlrs serve --connect URL`), or wait longer with --timeout",

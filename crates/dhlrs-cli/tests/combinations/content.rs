@@ -113,7 +113,7 @@ impl Content {
                 Apply(Write::set("peak", random.between(51, 500))),
                 Apply(Write::set("peak", random.roll(50))),
                 Save(Write::set("peak", random.roll(50))),
-                Save(Write::set("claim", "south")),
+                Save(Write::set("claim", "north")),
                 Save(Write::set("peak", random.between(51, 999))),
             ],
             Self::Attributes => vec![
@@ -166,7 +166,6 @@ impl Content {
         let mut after = before.after(write);
         if self == Self::Policy {
             *after.at("peak") = json!(after.get("peak").as_i64().max(before.get("peak").as_i64()));
-            *after.at("claim") = before.get("claim").clone();
         }
         after
     }

@@ -220,6 +220,9 @@ fn pruning_keeps_the_files_of_concurrent_values_and_records() {
         pruned["listed"],
         serde_json::json!([{ "blob": unnamed, "size": 30 }])
     );
-    let kept = fs::read_dir(world.path("hill/stores/field/blobs")).unwrap();
-    assert_eq!(kept.count(), 2);
+    let blobs = world.path("hill/stores/field/blobs");
+    // The hidden file, the recorded one, and the one that `coast` has sent.
+    until("the file of coast", || {
+        fs::read_dir(&blobs).unwrap().count() == 3
+    });
 }

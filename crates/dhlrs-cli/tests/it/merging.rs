@@ -266,8 +266,11 @@ fn a_binding_that_names_records_gets_a_note() {
         ran.err
     };
     assert!(note("seats.*").contains("if seats.* is meant to match records"));
-    node.dhlrs(&world, &["set", "//field/seats.s1.guest", "7"])
+    let seat = || node.dhlrs(&world, &["set", "//field/seats.s1.guest", "7"]);
+    assert!(seat().err.contains("seats.s1 would be a bag"));
+    node.dhlrs(&world, &["policy", "rm", "//field/seats.*"])
         .ok();
+    seat().ok();
     assert!(note("seats.*").contains("seats.s1 is a bag"));
     for of_values in ["seats.*.guest", "seats.*.*", "seats.**", "owner"] {
         assert_eq!(note(of_values), "");

@@ -99,11 +99,17 @@ fn a_copy_with_all_attachments_fetches_old_new_and_late_files() {
         node.dhlrs(&world, &["attachments", "missing", "//field"])
             .ok()
     };
-    let hub = node(&world, "hub", "field=replicated", &[]);
-    let to_hub = ["--connect", hub.url.as_str()];
-    let first = camp(&world, &to_hub);
+    // A node sends its files only to the peers that it dials.
+    let first = camp(&world, &[]);
     let hash = attach(&first, "t1.leaf");
-    first.dhlrs(&world, &["sync", "//field"]).ok();
+    let hub = node(
+        &world,
+        "hub",
+        "field=replicated",
+        &["--connect", &first.url],
+    );
+    let to_hub = ["--connect", hub.url.as_str()];
+    hub.dhlrs(&world, &["sync", "//field"]).ok();
     assert_eq!(missing(&first), "");
     first.terminate();
     let lacking = format!("t1.leaf\t{}\t7\n", hash.trim());

@@ -56,6 +56,8 @@ fn status() -> Status {
             cluster: None,
             backlogs: Vec::new(),
             indexes: Vec::new(),
+            delaying_compaction: Vec::new(),
+            conflicts: None,
         }],
         peers: vec![PeerStatus {
             node: "c/main".parse().unwrap(),

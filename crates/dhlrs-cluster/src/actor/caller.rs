@@ -80,7 +80,7 @@ impl ActorRef {
         while began.elapsed() < CALL_TIME_MAX {
             process.check_open()?;
             let work = self.hosts.begin_work();
- let work = call.may_begin(process.phase()).then_some(work);
+            let work = call.may_begin(process.phase()).then_some(work);
             if work.is_none() {
                 process.refuse_from(Phase::Finishing).await?;
             }

@@ -22,7 +22,8 @@ use crate::process::shard::RETRY_TIME;
 
 /// The last part of the drain timeout, reserved for stopping Raft and the node.
 const STOP_TIME: Duration = Duration::from_millis(800);
-const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
+/// The node may use 3 s of this time to deliver the writes of its other stores.
+const NODE_END_TIME_MAX: Duration = Duration::from_millis(3_500);
 /// How long a closing actor host keeps answering calls with a rejection. Some callers may not know yet that the host's
 /// session has ended.
 const LAST_CALLS_TIME: Duration = Duration::from_millis(200);

@@ -125,6 +125,7 @@ impl Sight {
             store.forwards.clear();
             store.backlogs.clear();
             store.indexes.clear();
+            store.delaying_compaction.clear();
             store.cluster = None;
             if let Some((state, _reason)) = store.state.split_once(": ") {
                 store.state = format!("{state}: …");

@@ -339,6 +339,21 @@ impl Outbox {
         }
     }
 
+    /// Returns each store with unanswered writes, and their number.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = (&StoreAddress, usize)> {
+        let counts = self.sessions.iter().map(|(target, session)| {
+            (
+                target,
+                session
+                    .entries
+                    .iter()
+                    .filter(|entry| !entry.is_empty())
+                    .count(),
+            )
+        });
+        counts.filter(|(_, count)| *count > 0)
+    }
+
     /// Postpones the deadlines of the writes in flight. Returns whether there are any.
     pub(crate) fn prolong(&mut self, until_ms: u64) -> bool {
         let mut has_any = false;

@@ -104,6 +104,10 @@ impl Writer {
         self.with_outbox(router, |outbox, _, effects| outbox.close_idle(effects));
     }
 
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = (&StoreAddress, usize)> {
+        self.outbox.unanswered()
+    }
+
     pub(crate) fn prolong(&mut self, until_ms: u64) -> bool {
         self.outbox.prolong(until_ms)
     }

@@ -13,6 +13,9 @@ use crate::engine::Engine;
 use crate::engine::step::Step;
 use crate::port::CallId;
 
+/// The maximum number of authors that a status lists as delaying the compaction of one store.
+const DELAYING_NAMES_MAX: usize = 32;
+
 /// The parts of the status that only the driver knows.
 #[derive(Debug, Default)]
 pub(super) struct DriverReports {
@@ -199,6 +202,13 @@ impl Step<'_> {
             let mut status = store.status();
             if is_detailed {
                 status.indexes = store.indexes();
+                let delaying = store
+                    .delaying_compaction()
+                    .into_iter()
+                    .take(DELAYING_NAMES_MAX);
+                status.delaying_compaction = delaying
+                    .map(|key| self.replication.names.name_of(key))
+                    .collect();
                 if status.phase != PartPhase::Starting {
                     status.backlogs = store.backlogs(self.router.now);
                 }

@@ -34,6 +34,12 @@ impl KnownNames {
         out.push(Output::Names(self.0.clone()));
     }
 
+    /// Returns the name of a key, or else the key.
+    pub(crate) fn name_of(&self, key: PublicKey) -> String {
+        let known = self.0.iter().find(|known| known.key == key);
+        known.map_or_else(|| key.to_string(), |known| known.node.to_string())
+    }
+
     pub(crate) fn of_keys(&self, keys: Vec<PublicKey>) -> Vec<KnownName> {
         let keys = BTreeSet::from_iter(keys);
         let known = self.0.iter().filter(|known| keys.contains(&known.key));

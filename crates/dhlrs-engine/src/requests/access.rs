@@ -128,7 +128,8 @@ impl Router<'_> {
         if self.requests.neighbours_only_read && request.body.facts().effect != Reads {
             let message =
                 format!("{node} signs only its own writes: write to another replica of the store");
-            return Err(Refusal::new(RefusalKind::Denied, message));
+            return Err(Refusal::new(RefusalKind::Denied, message)
+                .with_cause(dhlrs_wire::RefusalCause::BrowserReplica));
         }
         let effect = request.body.facts().effect;
         let kind = match effect {

@@ -22,7 +22,9 @@ impl Router<'_> {
             ),
             ControlRequest::Revoke { author } => format!("revoked {}", self.holder(author)),
             ControlRequest::Evict { author } => format!("evicted {}", self.holder(author)),
-            ControlRequest::Show { .. } | ControlRequest::Adopt { .. } => return None,
+            ControlRequest::Show { .. }
+            | ControlRequest::Adopt { .. }
+            | ControlRequest::Browser { .. } => return None,
         };
         let admin = match origin {
             Origin::Link { peer, .. } => format!("key {}", self.peers.trust(peer).principal.name()),

@@ -316,7 +316,7 @@ fn a_relay_passes_the_details_of_an_outcome() {
     outcome.changed = Some(true);
     outcome.refusals = vec![Refusal::bag_with_nodes("a").of_edit(2)];
     outcome.notes = vec![Note::new(
-        NoteKind::Overruled,
+        NoteKind::EditsDismissed,
         &"a".parse().unwrap(),
         "split",
     )];

@@ -143,14 +143,7 @@ pub(crate) async fn scrape(api: &Api) -> Result<Response, Failure> {
     let mut status = status::numbers(&api.node).await?;
     status["longest_turn_s"] = json!(api.node.longest_turn().as_secs_f64());
     status["http_streams"] = json!(lock(&api.places).taken);
-    let stores = status["stores"].as_array_mut().into_iter().flatten();
-    for store in stores.filter(|store| store["feeds"].is_object()) {
-        let (name, nodes) = (
-            store["name"].as_str().unwrap_or_default(),
-            store["nodes"].as_u64().unwrap_or(0),
-        );
-        store["conflicts"] = json!(api.conflicts.of(&api.node, name, nodes).await);
-    }
+    api.conflicts.add_to(&api.node, &mut status).await;
     for store in status["stores"].as_array_mut().into_iter().flatten() {
         add_primitives(&api.node, store).await;
     }

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use crate::response::failure::Failure;
 use crate::response::json_answer;
+use crate::state::Api;
 
 /// The maximum number of nodes queried concurrently.
 const ASKED_NODES_MAX: usize = 64;
@@ -95,8 +96,10 @@ pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Re
 }
 
 /// Returns the status of the node, with the details of each store.
-pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
-    gather(node, true).await
+pub(crate) async fn document(api: &Api) -> Result<Json, Failure> {
+    let mut status = gather(&api.node, true).await?;
+    api.conflicts.add_to(&api.node, &mut status).await;
+    Ok(status)
 }
 
 /// Returns the status without the feeds and state hashes of replicas. These fields are costly to compute, and no metric

@@ -234,7 +234,7 @@ async fn dispatch(
             sees_all()?;
             Ok(json_answer(
                 StatusCode::OK,
-                status::document(&api.node).await?.to_string(),
+                status::document(api).await?.to_string(),
             ))
         }
         Route::Metrics => {

@@ -141,7 +141,7 @@ impl Collector {
         let store = self.store.clone();
         let found = self.node.shared.with_engine(move |engine| {
             let wanted = engine.store(&store)?.wanted_attributions()?;
-            Some((wanted, engine.attribution_links(&store)))
+            Some((wanted, engine.replica_links(&store)))
         });
         let Some(((files, newest), links)) = found.await? else {
             return Ok(None);

@@ -10,7 +10,7 @@ use dhlrs_store::{Authority, Store};
 use dhlrs_wire::access::{
     AccessChange, JoinedStore, KeyLine, Permit, Right, Welcome, writable_paths,
 };
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{ControlRequest, Refusal, RefusalKind};
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
 
@@ -226,6 +226,20 @@ impl RunningStores {
             });
         }
         Ok(welcome)
+    }
+
+    /// Lets the stores with this node's root key evict a key after a long absence.
+    pub(super) async fn note_browser(&self, author: PublicKey) -> Result<(), Error> {
+        for replica in self.replicas(author, &[]).await? {
+            if replica.was_granted {
+                // Only the root-key node accepts this.
+                let _ = self
+                    .handle(&replica.name)
+                    .decide(ControlRequest::Browser { author })
+                    .await;
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn has_grant(&self, key: PublicKey) -> Result<bool, Error> {

@@ -1,8 +1,10 @@
 //! Files that are attached to bag nodes.
 
 pub(crate) mod attach;
+pub(crate) mod copy;
 pub(crate) mod fetch;
 pub(crate) mod fetcher;
 pub(crate) mod missing;
+pub(crate) mod offers;
 pub(crate) mod presence;
 pub(crate) mod prune;

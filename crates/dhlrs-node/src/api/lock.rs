@@ -8,7 +8,6 @@ use std::time::Duration;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{LockRequest, Reply, Request, Revision, Ttl};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use self::claim::Claim;
@@ -106,30 +105,23 @@ impl LockBuilder {
 #[derive(Debug)]
 #[must_use = "the lock is released when this is dropped"]
 pub struct StoreLock {
-    holder: Path<'static>,
+    claim: Claim,
     token: u64,
-    /// Why the lock was lost. `None`: the lock is still held. The task releases the lock when this receiver is dropped.
+    /// Why the lock was lost. `None`: the lock is still held. The renewals end when this receiver is dropped.
     loss: watch::Receiver<Option<Error>>,
-    task: JoinHandle<Result<(), Error>>,
 }
 
 impl StoreLock {
-    fn new(claim: Claim, token: u64, renewed: Instant) -> Self {
-        let (holder, (report, loss)) = (claim.holder.clone(), watch::channel(None));
-        let task = tokio::spawn(async move {
+    fn new(mut claim: Claim, token: u64, renewed: Instant) -> Self {
+        let (renewals, (report, loss)) = (claim.for_renewals(), watch::channel(None));
+        tokio::spawn(async move {
             tokio::select! {
-                error = claim.keep(renewed) => drop(report.send(Some(error))),
+                error = renewals.keep(renewed) => drop(report.send(Some(error))),
                 () = report.closed() => {}
             }
-            report.closed().await;
-            claim.release().await.map(drop)
         });
-        Self {
-            holder,
-            token,
-            loss,
-            task,
-        }
+        claim.may_hold = true;
+        Self { claim, token, loss }
     }
 
     /// The fencing token: the revision at which the lock was acquired. It increases with each holder.
@@ -141,7 +133,7 @@ impl StoreLock {
     /// The child of the lock that identifies this holder. Pass it to `if_locked` of a write.
     #[must_use]
     pub const fn holder(&self) -> &Path<'static> {
-        &self.holder
+        &self.claim.holder
     }
 
     /// Waits until the lock is lost, or has not been renewed for four fifths of its TTL. Stop the protected work when this
@@ -161,8 +153,10 @@ impl StoreLock {
     ///
     /// [`PreconditionFailed`](dhlrs_wire::RefusalKind::PreconditionFailed) if the lock was already lost. After any
     /// other error, the lock is left to expire.
-    pub async fn release(self) -> Result<(), Error> {
+    pub async fn release(mut self) -> Result<(), Error> {
         drop(self.loss);
-        self.task.await.map_err(|_| Error::closed())?
+        let released = self.claim.release().await;
+        self.claim.may_hold = false;
+        released.map(drop)
     }
 }

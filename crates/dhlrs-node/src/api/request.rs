@@ -11,7 +11,7 @@ use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
 use crate::error::Error;
 
 /// The store and the timeout of a request.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RequestOptions {
     pub(crate) handle: StoreHandle,
     /// `None`: the caller has not set a timeout.

@@ -200,8 +200,8 @@ impl SetBuilder {
         self
     }
 
-    /// In a replicated store, writes the value even if this replica already has it, so that the write wins over an
-    /// earlier concurrent write. Without this option, setting an unchanged value writes nothing.
+    /// In a replicated store, makes this write a decision: it closes the conflict of a text, and it writes the unchanged
+    /// fields of a record too, so that they win over earlier concurrent writes.
     pub fn confirm(mut self) -> Self {
         self.envelope.write.extras.push(Extra::Confirm);
         self
@@ -210,6 +210,7 @@ impl SetBuilder {
     /// Makes [`set_from`](StoreHandle::set_from) write only the difference from `base`, the value that the caller has read.
     /// Other changes since then stay. The write is refused as `PreconditionFailed` if the bag node is gone, or if a changed
     /// field has got a third value. The items of a list are matched by their `id`; any other list counts as one field.
+    /// Under the merge policy `text`, the edits of a string are placed in the stored one.
     pub fn base<T: Serialize + DeserializeOwned>(mut self, base: &T) -> Self {
         match TypedBase::new(base) {
             Ok(base) => self.base = Some(base),

@@ -78,6 +78,16 @@ impl Neighbours {
         self.announced.iter().find(counts)
     }
 
+    /// The linked neighbours that this node has dialled.
+    pub(crate) fn dialled(&self) -> BTreeSet<NodeName> {
+        self.dialed.clone()
+    }
+
+    /// Whether the node has no neighbour yet, and an attempt to connect has not failed either.
+    pub(crate) fn is_dialling(&self) -> bool {
+        self.first().is_none() && self.dials.iter().any(Option::is_none)
+    }
+
     /// The permanent error that makes waiting pointless, if any.
     pub(crate) fn hopeless(&self) -> Option<NodeError> {
         let lasting = |error: &NodeError| !error.kind().is_transient();

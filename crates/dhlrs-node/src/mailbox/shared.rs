@@ -39,6 +39,8 @@ pub(crate) struct Published {
     pub(crate) overdue: Option<Refusal>,
     /// Whether the store is a replica that collects the principals of other authors.
     pub(crate) collects_attributions: bool,
+    /// Changes whenever the store is a replica, and attaches a file.
+    pub(crate) own_files_version: u64,
 }
 
 /// The published tree of each store. The driver adds stores.
@@ -51,7 +53,7 @@ impl Readers {
             .send_modify(|readers| _ = readers.insert(store, reader));
     }
 
-    /// Returns a receiver that wakes when a store is added, or begins to collect attributions.
+    /// Returns a receiver that wakes when a store is added, begins to collect attributions, or attaches a file.
     pub(crate) fn subscribe(
         &self,
     ) -> watch::Receiver<BTreeMap<StoreName, watch::Receiver<Published>>> {
@@ -99,6 +101,8 @@ pub(crate) struct Shared {
     pub(crate) runtime: tokio::runtime::Handle,
     /// Tells the tasks that watch files to reload the files now.
     pub(crate) reloads: watch::Sender<()>,
+    /// Each release of a dropped lock holds a receiver until it has ended.
+    pub(crate) releases: watch::Sender<()>,
     /// For each strong store, the newest revision that a write of this process was answered with.
     pub(crate) acknowledged: BTreeMap<StoreName, AtomicU64>,
     pub(crate) neighbours: watch::Receiver<Neighbours>,

@@ -27,6 +27,7 @@ use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
 use crate::api::attachments::fetcher::Fetcher;
+use crate::api::attachments::offers::Offers;
 use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
 use crate::config::identity::Identity;
@@ -191,6 +192,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             Fetcher::new(stores.node.clone(), store).run(),
         );
     }
+    let offers = Offers::new(stores.node.clone());
+    if !builder.client {
+        outside.task("the offers of attachments", offers.clone().run());
+    }
     let inviter = joined.as_ref().map(|joined| &joined.url);
     let listeners = network.dial(
         &mut outside,
@@ -211,6 +216,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         running,
         outside,
         ends.linker,
+        offers,
         ends.ports,
     ))
 }
@@ -406,6 +412,7 @@ fn wire_driver(
         calls: calls.clone(),
         published: opener.readers.clone(),
         reloads: watch::Sender::default(),
+        releases: watch::Sender::default(),
         acknowledged: ports
             .iter()
             .map(|port| (port.store.clone(), AtomicU64::new(0)))

@@ -167,6 +167,12 @@ impl Driver {
             let inviter = opener.inviter.filter(|_| !options.shares_principals);
             store.share_attributions(options.shares_principals || has_collected, inviter);
             store.set_policies(options.policies);
+            let neighbours = self.neighbours.borrow();
+            store.expect_peers(neighbours.answers.len() + options.topics.len());
+            for (url, (peer, _)) in &neighbours.answers {
+                peer.iter()
+                    .for_each(|peer| store.note_dialled(url, &peer.name));
+            }
             store.set_read_only(options.is_read_only);
             if let Some(within_ms) = options.sync_within_ms {
                 store.defer_syncs(within_ms);
@@ -188,6 +194,7 @@ impl Driver {
             answers_reads: false,
             overdue: None,
             collects_attributions: false,
+            own_files_version: 0,
         };
         let (published, reader) = watch::channel(first);
         self.published.insert(name.clone(), published);

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use dhlrs_bag::Snapshot;
 use dhlrs_engine::CallId;
-use dhlrs_engine::{Input, Output};
+use dhlrs_engine::{Engine, Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
 use dhlrs_wire::{Answer, Delivery, ProblemKind, Refusal, RefusalKind, Reply, Revision};
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
-use crate::mailbox::command::{AdminCall, DialEnd, Waiter};
+use crate::mailbox::command::{AdminCall, Dial, DialEnd, Waiter};
+use crate::mailbox::neighbours::Neighbours;
 use crate::runtime::driver::{Connection, Driver};
 
 impl Connection {
@@ -236,9 +237,11 @@ impl Driver {
             return;
         };
         let collects = store.collects_attributions();
-        let mut collected = collects;
+        let (mut collected, mut has_attached) = (collects, false);
+        let files = store.own_files_version();
         published.send_modify(|published| {
             collected = std::mem::replace(&mut published.collects_attributions, collects);
+            has_attached = std::mem::replace(&mut published.own_files_version, files) != files;
             // The old tree is freed after the lock is released.
             std::mem::swap(&mut published.tree, &mut tree);
             published.revision = revision;
@@ -247,7 +250,7 @@ impl Driver {
             published.answers_reads =
                 store.role().is_none() && !store.is_mirror() && !store.has_overdue();
         });
-        if collects && !collected {
+        if collects && !collected || has_attached {
             self.opener.readers.notify();
         }
     }
@@ -304,7 +307,7 @@ impl Driver {
         };
         let news = format!("connected with {peer} at {address}{sealed}");
         if let Some(dial) = &mut connection.dial {
-            dial.note_answer(&self.engine, peer);
+            note_answer(&mut self.engine, &self.neighbours.borrow(), dial, peer);
             for kind in [ProblemKind::LinkDown, ProblemKind::KeyChanged] {
                 self.engine.report_problem(kind, dial.url.clone(), None);
             }
@@ -349,7 +352,7 @@ impl Driver {
                 .as_ref()
                 .filter(|_| ending.kind == EndingKind::Duplicate)
             {
-                dial.note_answer(&self.engine, peer);
+                note_answer(&mut self.engine, &self.neighbours.borrow(), &mut dial, peer);
             }
             let _ = dial.ended.send(DialEnd {
                 ending,
@@ -426,6 +429,13 @@ impl Driver {
     fn give_up(&mut self, call: CallId) {
         self.state.waiters.remove(&call);
         self.state.results.push_back(Input::Cancel { call });
+    }
+}
+
+fn note_answer(engine: &mut Engine, neighbours: &Neighbours, dial: &mut Dial, peer: &Peer) {
+    dial.note_answer(engine, peer);
+    if neighbours.answers.contains_key(&dial.url) {
+        engine.note_dialled(&dial.url, &peer.name);
     }
 }
 

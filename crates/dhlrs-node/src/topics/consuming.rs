@@ -371,6 +371,7 @@ impl<'a> Session<'a> {
         // The next leader reads the position once, so this leader must not write after its term.
         WriteBuilder::new(self.handle.clone(), Ok(edits), true)
             .with_extra(self.task.lead.map(Extra::Lead))
+            .with_extra(Some(Extra::FromTopic))
             .timeout(Duration::from_millis(WRITE_MS_MAX))
     }
 

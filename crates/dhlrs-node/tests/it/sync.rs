@@ -89,3 +89,18 @@ async fn a_file_that_stays_missing_is_a_problem_until_it_is_replaced() {
         .unwrap();
     assert_eq!(problems_after(30).await, []);
 }
+
+#[tokio::test]
+async fn a_sync_copies_the_files_that_no_peer_has_in_both_directions() {
+    let options = || StoreOptions::replicated("field");
+    let (base, at_base) = start(builder("base/main", options()).listen("ws://127.0.0.1:0")).await;
+    let (_team, at_team) =
+        start(builder("team/main", options()).connect(&base.listen_urls()[0])).await;
+    for (from, to, name) in [(&at_team, &at_base, "photo"), (&at_base, &at_team, "map")] {
+        let content = std::io::Cursor::new(name.repeat(200_000));
+        from.attach(name, content).await.unwrap();
+        let synced = from.sync().timeout(PATIENCE).await.unwrap();
+        assert_eq!(synced.notes, []);
+        assert_eq!(to.missing_attachments(Path::ROOT).await.unwrap(), []);
+    }
+}

@@ -69,6 +69,8 @@ pub struct Attempt<'a> {
     pub(crate) whole: BTreeSet<Path<'static>>,
     /// Whether the edits write unchanged values too.
     pub(crate) confirms: bool,
+    /// Whether the edits come from a person or a program, and not from a forward, a rule or a topic.
+    pub(crate) is_of_caller: bool,
     /// Whether replacing a bag writes only the diff between its old and new content.
     pub(crate) writes_differences: bool,
     pub(crate) sharing: Sharing,
@@ -98,6 +100,7 @@ pub(crate) struct Notes {
     /// The bag nodes that gained children in this attempt, hiding a Null value. The ids are those of the working copy.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
+    pub(crate) text_markers: Vec<TreeOp>,
     pub(crate) replacements: Replacements,
     /// Whether a policy kept the existing value instead of the value of the current edit.
     pub(crate) is_outranked: bool,
@@ -132,12 +135,11 @@ impl Notes {
         self.later_removes.extend(fresh.later_removes);
         self.hidden_nulls.extend(fresh.hidden_nulls);
         self.shares.extend(fresh.shares);
+        self.text_markers.extend(fresh.text_markers);
         (self.replacements.by_difference).extend(fresh.replacements.by_difference);
         (self.replacements.cleared_shares).extend(fresh.replacements.cleared_shares);
         let outranked = &mut self.replacements.outranked;
         *outranked = outranked.take().or(fresh.replacements.outranked);
-        let overruled = &mut self.replacements.overruled;
-        *overruled = overruled.take().or(fresh.replacements.overruled);
     }
 }
 
@@ -166,6 +168,7 @@ impl Reducer {
             removes_whole: false,
             whole: BTreeSet::new(),
             confirms: false,
+            is_of_caller: false,
             writes_differences: false,
             sharing: Sharing::default(),
             is_last: false,
@@ -238,7 +241,7 @@ impl<'a> Attempt<'a> {
         is_last: bool,
     ) -> Result<Vec<Change>, IntentError> {
         self.is_last = is_last;
-        if let Some(changes) = self.take_difference(ops) {
+        if let Some(changes) = self.take_difference(ops)? {
             return Ok(changes);
         }
         let (start, mut changes) = (self.savepoint(), Vec::new());

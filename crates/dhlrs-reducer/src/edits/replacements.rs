@@ -10,7 +10,7 @@ use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_policy::ShareWriter;
 
-use crate::{Attempt, Reducer};
+use crate::{Attempt, IntentError, Reducer};
 
 /// The bags whose content was replaced during an attempt.
 #[doc(hidden)]
@@ -22,8 +22,6 @@ pub struct Replacements {
     pub cleared_shares: Vec<Path<'static>>,
     /// The first path at which a merge policy kept a value other than the one written.
     pub outranked: Option<Path<'static>>,
-    /// The first such path at which the writer has probably not expected it, and the kept value.
-    pub overruled: Option<(Path<'static>, Value)>,
 }
 
 impl Reducer {
@@ -72,23 +70,35 @@ impl Attempt<'_> {
 
     /// Adds the ops of an edit as a diff. Returns `None`, leaving the attempt unchanged, if the ops do not replace a
     /// bag or the bag must be cleared.
-    pub(crate) fn take_difference(&mut self, ops: &[Op]) -> Option<Vec<Change>> {
-        let id = self.replaced_bag(ops)?;
+    pub(crate) fn take_difference(
+        &mut self,
+        ops: &[Op],
+    ) -> Result<Option<Vec<Change>>, IntentError> {
+        let Some(id) = self.replaced_bag(ops) else {
+            return Ok(None);
+        };
         let mut after = self.bag.clone();
         after.apply(ops, after.revision());
-        let difference = self.bag.diff_at(&after, id, TRANSACTION_EVENTS_MAX)?;
+        let Some(difference) = self.bag.diff_at(&after, id, TRANSACTION_EVENTS_MAX) else {
+            return Ok(None);
+        };
         let (start, confirmed) = (self.savepoint(), self.confirmed.clone());
         let places = self.confirmed_places.clone();
         match self.write_difference(id, &after, &difference) {
-            Some(changes) if self.is_granted_since(&start) => {
+            Some(Ok(changes)) if self.is_granted_since(&start) => {
                 self.keep(&start);
-                Some(changes)
+                Ok(Some(changes))
+            }
+            // Clearing the bag would bypass the policy.
+            Some(Err(error)) if error.as_policy().is_some() => {
+                self.roll_back(start);
+                Err(error)
             }
             _ => {
                 self.roll_back(start);
                 self.confirmed = confirmed;
                 self.confirmed_places = places;
-                None
+                Ok(None)
             }
         }
     }
@@ -124,7 +134,7 @@ impl Attempt<'_> {
         id: NodeId,
         after: &Bag,
         difference: &[Op],
-    ) -> Option<Vec<Change>> {
+    ) -> Option<Result<Vec<Change>, IntentError>> {
         let before = self.bag.snapshot();
         let mut bags = vec![(before.node_by_id(id)?, after.node_by_id(id)?)];
         let mut lists = Vec::new();
@@ -144,7 +154,9 @@ impl Attempt<'_> {
         self.write_confirmed().ok()?;
         self.fresh.is_outranked = false;
         let (unchanged, mut changes) = (self.ops.len(), Vec::new());
-        self.translate(difference, false, &mut changes).ok()?;
+        if let Err(error) = self.translate(difference, false, &mut changes) {
+            return Some(Err(error));
+        }
         self.close_edit(false).ok()?;
         // When list items change index, a policy must not merge the old item's value into the new item at that index.
         if self.fresh.is_outranked && lists.iter().any(|(old, new)| have_items_moved(*old, *new)) {
@@ -155,7 +167,7 @@ impl Attempt<'_> {
             let home = self.home(id).ok()?.id();
             self.fresh.replacements.by_difference.push(home);
         }
-        Some(changes)
+        Some(Ok(changes))
     }
 
     /// Overwrites a scalar that is hidden by a bag's children with Null, which resolves that conflict. Returns `None`

@@ -136,6 +136,9 @@ impl Attempt<'_> {
         value: &Value,
         is_cleared: bool,
     ) -> Result<(), IntentError> {
+        if !is_cleared && !self.is_made(id) {
+            self.mark_lost_texts(node);
+        }
         let (path, tree) = (self.bound_path(id), &self.reducer.head.tree);
         let noted = self.fresh.shares.get(&id).or(self.noted.shares.get(&id));
         let is_plain = path.is_none() && self.sharing.adding.is_none() && noted.is_none();
@@ -188,26 +191,31 @@ impl Attempt<'_> {
             ..
         } = &mut self.sharing;
         let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
-        let is_claim = policy.is_some_and(|policy| policy.as_str() == "first");
+        let policies = self.reducer.policies();
+        let checked = policy.filter(|_| self.is_of_caller && adding.is_none());
+        let checked = checked.map_or(Ok(()), |policy| shares.check(value, policy, policies));
+        // A text that was moved away from its binding still merges, because other replicas may be editing it.
+        let is_text =
+            policy.map_or_else(|| shares.has_text(), |policy| policies.merges_text(policy));
+        let text = value.as_text().filter(|_| is_text);
         // An add also writes Null to the bag nodes along its path.
-        let write = match adding.as_ref().filter(|_| !value.is_null()) {
-            Some(amount) => shares.add(amount, policy, writer).map(Some),
-            None => shares.set(value, policy, writer, self.reducer.policies()),
-        };
+        let write =
+            checked.and_then(
+                |()| match (adding.as_ref().filter(|_| !value.is_null()), text) {
+                    (Some(amount), _) => shares.add(amount, policy, writer).map(Some),
+                    (None, Some(text)) => shares.set_text(text, self.confirms, writer, policies),
+                    (None, None) => shares.set(value, policy, writer, policies),
+                },
+            );
         let place = |attempt: &Self| path.clone().unwrap_or_else(|| attempt.path(id));
         let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
             self.fresh.is_outranked = true;
-            if self.fresh.replacements.overruled.is_none()
-                && let Some(kept) = shares.show(self.reducer.policies())
-                && kept.value != *value
+            if self.fresh.replacements.outranked.is_none()
+                && shares
+                    .show(policies)
+                    .is_some_and(|kept| kept.value != *value)
             {
-                let path = place(self);
-                let is_text = |value: &Value| matches!(value, Value::Text(_));
-                // Under `max` and `min`, most writes of numbers are expected to lose.
-                if is_claim || is_text(&kept.value) != is_text(value) {
-                    self.fresh.replacements.overruled = Some((path.clone(), kept.value.clone()));
-                }
-                self.fresh.replacements.outranked.get_or_insert(path);
+                self.fresh.replacements.outranked = Some(place(self));
             }
             return Ok(());
         };

@@ -172,7 +172,8 @@ impl Attempt<'_> {
             return true;
         }
         let tree = &self.reducer.head.tree;
-        let is_unit = node.parent().is_some_and(marks::is_marked_list) || self.is_counter(node);
+        let is_unit =
+            node.parent().is_some_and(marks::is_marked_list) || self.has_dependent_shares(node);
         (is_unit || node.is_bag())
             && !self.is_made(node.id())
             && tree.nodes.get(&node.id()).is_some_and(|known| {
@@ -182,11 +183,16 @@ impl Attempt<'_> {
     }
 
     /// A process writes the total of its adds. So if a removal spared a concurrent add, the earlier adds would return too.
-    fn is_counter(&self, node: BagNode<'_>) -> bool {
+    /// An edit of a merged text means nothing without the earlier ones.
+    fn has_dependent_shares(&self, node: BagNode<'_>) -> bool {
         let id = node.id();
         let holder = (self.reducer.merged.get(id)).filter(|merged| !merged.is_hidden);
         let shares = holder.and_then(|_| self.reducer.head.tree.nodes.get(&id)?.shares());
-        shares.is_some_and(|shares| shares.values().any(|share| share.policy().is_none()))
+        shares.is_some_and(|shares| {
+            shares
+                .values()
+                .any(|share| share.policy().is_none() || share.is_text())
+        })
     }
 }
 

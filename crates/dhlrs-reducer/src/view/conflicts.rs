@@ -3,11 +3,13 @@
 use dhlrs_bag::{Attributes, Name, NodeId, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::Cell;
+use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
 use crate::tree::cells::is_original;
+use crate::tree::contested::is_lost_text;
 use crate::tree::node::Node;
 use crate::tree::rivals::OPENED;
 use crate::tree::shares::sibling;
@@ -118,20 +120,19 @@ impl Reducer {
             true => ConflictKind::Hidden,
             false => ConflictKind::Concurrent,
         };
-        match self.merged.get(id) {
-            Some(merged) if merged.is_in_conflict() => {
-                let shares = self.head.tree.live_shares(&self.head.causality, node);
-                note(kind, None, shares.values());
-            }
-            Some(_) => {}
-            None if kind == ConflictKind::Concurrent => {
-                note(kind, None, self.differing(node, &Cell::Scalar));
-            }
+        let values = match self.merged.get(id) {
+            Some(merged) if merged.is_in_conflict() => self
+                .head
+                .tree
+                .live_shares(&self.head.causality, node)
+                .values(),
+            None if kind == ConflictKind::Concurrent => self.differing(node, &Cell::Scalar),
             None if node.inside().is_some_and(|inside| inside.hidden.is_some()) => {
-                note(kind, None, self.live_siblings(node, &Cell::Scalar));
+                self.live_siblings(node, &Cell::Scalar)
             }
-            None => {}
-        }
+            Some(_) | None => Vec::new(),
+        };
+        note(kind, None, self.with_marked_texts(node, values));
         for (cell, _) in node.cells.attributes() {
             if let Cell::Attribute(name) = cell
                 && is_data(cell)
@@ -169,7 +170,7 @@ impl Reducer {
         edits
             .chain(hidden)
             .chain([begun, kept])
-            .fold(tree.concurrent_files, u64::wrapping_add)
+            .fold(tree.contested.files, u64::wrapping_add)
     }
 
     /// The hashes of the files in removed records that have conflicts, each with its path.
@@ -203,6 +204,26 @@ impl Reducer {
         hashes.collect()
     }
 
+    /// The attributes of the files that an author has attached after a timestamp, also if they have lost a conflict.
+    /// O(bag nodes).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn files_of(&self, author: PublicKey, after: Stamp) -> Vec<(Stamp, Attributes)> {
+        let Ok(cell) = Name::new(marks::BLOB).map(Cell::Attribute) else {
+            return Vec::new();
+        };
+        let is_new =
+            |(rank, _): &(Rank, Value)| rank.stamp > after && rank.dot().feed.author == author;
+        let mut files = Vec::new();
+        let nodes = self.head.tree.nodes.pages.with_attributes();
+        for node in nodes.filter(|node| node.cells.get(&cell).iter().any(is_new)) {
+            let hashes = self.live_siblings(&node, &cell);
+            let own = hashes.iter().filter(|hash| hash.author == author);
+            files.extend(own.map(|hash| (hash.stamp, self.file_of(&node, hash))));
+        }
+        files
+    }
+
     /// The live writes of the shares of a bag node, each with the id of its share.
     #[must_use]
     pub fn share_writes(&self, id: NodeId) -> Vec<(NodeId, Logged, Value)> {
@@ -231,7 +252,7 @@ impl Reducer {
         attributes.filter(|(_, value)| !value.is_null()).collect()
     }
 
-    fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
+    pub(crate) fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
         let writes = self.head.concurrent_writes(node.home.id(), cell);
         writes
             .iter()
@@ -242,12 +263,20 @@ impl Reducer {
     /// Returns the live writes of a cell, or nothing if their values are all equal.
     fn differing(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
         let id = node.home.id();
-        let has_several = node.cells.get(cell).len() > 1
-            || self.head.kept.cells.contains_key(&(id, cell.clone()));
-        match has_several && differ(&self.head.concurrent_writes(id, cell)) {
+        match self.has_several_writes(node, cell) && differ(&self.head.concurrent_writes(id, cell))
+        {
             true => self.live_siblings(node, cell),
             false => Vec::new(),
         }
+    }
+
+    pub(crate) fn has_several_writes(&self, node: &Node, cell: &Cell) -> bool {
+        node.cells.get(cell).len() > 1
+            || self
+                .head
+                .kept
+                .cells
+                .contains_key(&(node.home.id(), cell.clone()))
     }
 
     /// For a bag that was removed but is still visible, returns the removal and the bag's latest value. Returns `None`
@@ -409,6 +438,7 @@ impl World {
 /// Whether a person has to choose between the values of a cell. The attributes that mark a bag as a list are not data.
 pub(crate) fn is_data(cell: &Cell) -> bool {
     !matches!(cell, Cell::Attribute(name) if [marks::POSITION, marks::NUMBERS, OPENED].contains(&name.as_str()))
+        && !is_lost_text(cell)
 }
 
 pub(crate) fn differ(writes: &[(Rank, Value)]) -> bool {

@@ -51,6 +51,11 @@ impl MergedValues {
         self.by_holder.get(&holder)
     }
 
+    pub(crate) fn in_conflict(&self) -> impl Iterator<Item = NodeId> {
+        let all = self.by_holder.iter();
+        all.filter_map(|(id, merged)| merged.is_in_conflict().then_some(*id))
+    }
+
     pub(crate) fn running(&self, holder: NodeId) -> Option<&RunningCount> {
         self.running.get(&holder).map(Arc::as_ref)
     }

@@ -195,7 +195,11 @@ fn of_stores_with_replacements() {
 
 fn run_with_records(seed: u64) {
     let replacing = if seed % 4 < 2 { REPLACING } else { 0 };
-    run(RECORDS + replacing + seed, seed.is_multiple_of(2), |reducer| reducer);
+    run(
+        RECORDS + replacing + seed,
+        seed.is_multiple_of(2),
+        |reducer| reducer,
+    );
 }
 
 #[test]

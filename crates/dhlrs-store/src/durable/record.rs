@@ -14,7 +14,7 @@ use crate::durable::cursor::{ForwardId, TopicCursor};
 use crate::durable::deadline::Deadline;
 use crate::durable::entry::RAFT_LOG_MARK;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
-use crate::durable::replica::{Draft, DraftId};
+use crate::durable::replica::{Draft, DraftId, LocalFact};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{KeyedWrite, Opener, SessionId, StoredKey};
 use crate::error::{StoreError, StoreErrorKind};
@@ -143,6 +143,8 @@ pub(crate) enum Record {
     },
     /// The origin of the store at a mirror's first address. `None`: the mirror follows any store there.
     MirroredOrigin(Option<Incarnation>),
+    /// A fact of a replica that does not change its tree.
+    Fact(LocalFact),
 }
 
 impl From<StoredKey> for Record {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use dhlrs_bag::{NodeId, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_codec::bounded_bytes;
 use dhlrs_feed::{
@@ -35,6 +36,7 @@ pub(crate) struct ReplicaImage {
     pub(crate) promised: BTreeMap<PublicKey, Capability>,
     pub(crate) arriving: Vec<u8>,
     pub(crate) merged_by: Option<Vec<String>>,
+    pub(crate) facts: Vec<LocalFact>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -100,6 +102,22 @@ pub(crate) enum ReplicaPart {
     Written(FeedId, u64),
     /// The names of the program's functions by which shares were merged. A replica that never had a share lacks this part.
     Policies(Vec<String>),
+    Fact(LocalFact),
+}
+
+/// A fact that a replica keeps for itself. It is no event, and other replicas never learn it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum LocalFact {
+    /// Whether the replica has ever had all events of a peer.
+    CaughtUp(bool),
+    /// At this time, a caller has set a bag node to the value that it had.
+    Repeated {
+        node: NodeId,
+        stamp: Stamp,
+        value: Value,
+    },
+    /// At the root-key node: this author is a browser.
+    Browser(PublicKey),
 }
 
 /// Identifies a draft by its feed and the sequence number of its first event.
@@ -182,6 +200,7 @@ impl ReplicaImage {
             .chain(promised)
             .chain(arriving)
             .chain(self.merged_by.clone().map(ReplicaPart::Policies))
+            .chain(self.facts.iter().cloned().map(ReplicaPart::Fact))
             .map(Ok)
             .chain(feeds)
             .chain(reducer)

@@ -4,6 +4,7 @@
 //! [`Replica`] is the state that is rebuilt from the log. The remaining state concerns neighbours, and is lost when the
 //! process exits.
 
+mod completeness;
 pub(crate) mod control;
 mod counter_shares;
 pub(crate) mod drafts;
@@ -14,16 +15,19 @@ mod gossip;
 mod growth;
 pub(crate) mod image;
 mod local_events;
+mod local_facts;
 mod memory;
 mod merge_warnings;
 pub(crate) mod merging;
 pub(crate) mod neighbours;
 pub(crate) mod old_copy;
 mod plan;
+mod policy_bags;
 mod problems;
 pub(crate) mod queries;
 mod rejoin;
 mod removals;
+mod repeats;
 pub(crate) mod replica;
 pub(crate) mod salvage;
 mod startup;
@@ -44,6 +48,7 @@ use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::queries::lanes::Lanes;
 use crate::kinds::replicated::queries::periods::Spans;
 use crate::kinds::replicated::rejoin::Returning;
+use crate::kinds::replicated::repeats::Repeats;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
 use crate::port::{Gossip, Output, Outputs};
 use crate::serving::readers::Readers;
@@ -108,6 +113,9 @@ pub(crate) struct Replicated {
     /// Whether the root-key node was waiting for `control adopt` at the last input.
     awaits_adoption: bool,
     merge_warnings: MergeWarnings,
+    repeats: Repeats,
+    /// Whether a write of this process has made events.
+    pub(crate) has_written: bool,
 }
 
 impl Replicated {
@@ -135,6 +143,8 @@ impl Replicated {
             is_dated_ahead: false,
             awaits_adoption: false,
             merge_warnings: MergeWarnings::default(),
+            repeats: Repeats::default(),
+            has_written: false,
         })
     }
 

@@ -2,6 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_feed::FeedLinkId;
+use dhlrs_path::NodeName;
 use dhlrs_wire::{Problem, ProblemKind};
 
 use crate::config::Authority;
@@ -11,6 +12,36 @@ use crate::machine::Store;
 use crate::port::{Gossip, Output, Outputs};
 
 impl Store {
+    /// Sets the number of URLs and topics through which the process looks for other replicas. Call it before the first
+    /// input.
+    pub fn expect_peers(&mut self, count: usize) {
+        self.state.dialled.expected = count;
+        // A store without a log is open already.
+        if let Kind::Replicated(replicated) = &mut self.kind {
+            replicated.note_empty_start(&mut self.state);
+        }
+    }
+
+    /// Notes the neighbour that has answered at one of the [expected](Self::expect_peers) places.
+    pub fn note_dialled(&mut self, place: &str, node: &NodeName) {
+        self.state
+            .dialled
+            .answered
+            .insert(place.to_owned(), node.clone());
+    }
+
+    /// Whether a neighbour has answered with the state of its replica, or that it has none. Always true for a store that
+    /// is not replicated.
+    #[must_use]
+    pub fn has_heard_from(&self, node: &NodeName) -> bool {
+        let mut links = self
+            .neighbours
+            .iter()
+            .filter(|(_, met)| met.neighbour.node == *node);
+        self.kind.replica().is_none()
+            || links.any(|(link, met)| met.lacks_store || self.events_apart(*link).is_some())
+    }
+
     pub(super) fn gossip(&mut self, now: Time, gossip: Gossip, out: &mut Outputs) {
         let config = &self.state.config;
         let is_replica = self.kind.name() == KindName::Replicated

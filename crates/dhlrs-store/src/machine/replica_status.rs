@@ -1,7 +1,10 @@
 //! A replica's status with respect to its peers and the root key: whether the replica can sync, and whether it can
 //! write.
 
+use std::collections::BTreeSet;
+
 use dhlrs_feed::FeedLinkId;
+use dhlrs_identity::PublicKey;
 use dhlrs_wire::ContactState;
 
 use crate::kinds::replicated::control::membership::Standing;
@@ -44,6 +47,23 @@ impl Store {
         self.kind
             .replica()
             .is_some_and(|own| own.replication.keeper.is_some())
+    }
+
+    /// Returns the other authors for which the root-key node's next compaction waits. `O(feeds)`.
+    #[must_use]
+    pub fn delaying_compaction(&self) -> Vec<PublicKey> {
+        let Some(replica) = self.kind.replica().filter(|own| own.reducer.wants_mark()) else {
+            return Vec::new();
+        };
+        let awaited = replica
+            .governed()
+            .map(|(_, log, _)| replica.awaited(&replica.mark_ends(log)));
+        let authors = BTreeSet::from_iter(awaited.iter().flatten().map(|feed| feed.author));
+        Vec::from_iter(
+            authors
+                .into_iter()
+                .filter(|author| *author != replica.key()),
+        )
     }
 
     /// Whether a replica accepts writes now, at least as drafts.

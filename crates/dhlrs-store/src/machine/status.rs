@@ -96,6 +96,8 @@ impl Store {
             cluster: member.map(|member| member.cluster.clone()),
             backlogs: Vec::new(),
             indexes: Vec::new(),
+            delaying_compaction: Vec::new(),
+            conflicts: None,
             name: state.config.name.to_string(),
             authority: self.kind.name().to_string(),
             state: match &state.phase {

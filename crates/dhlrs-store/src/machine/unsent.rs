@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use dhlrs_blob::BlobId;
+use dhlrs_clock::Stamp;
+use dhlrs_document::blob_of;
 use dhlrs_feed::{Event, FeedId, Payload};
 use dhlrs_reducer::{Reducer, Verdict};
 
@@ -71,6 +74,54 @@ impl Store {
             &self.state.head.bag,
             Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder),
         ))
+    }
+
+    /// Makes a replica take no more events of its peers, so that the rest of its time goes to its own.
+    pub const fn stop_intake(&mut self) {
+        self.state.is_leaving = true;
+    }
+
+    /// Whether changes wait for the disk or for their triggers, so that forwards and peers do not have them yet.
+    #[must_use]
+    pub fn has_unpublished_changes(&self) -> bool {
+        self.state.is_open() && !(self.state.tickets.is_idle() && self.state.emitted.is_empty())
+    }
+
+    /// Whether this process has written events that no peer has confirmed.
+    #[must_use]
+    pub fn has_unconfirmed_writes(&self) -> bool {
+        matches!(&self.kind, Kind::Replicated(own) if own.has_written && own.replica.unconfirmed() > 0)
+    }
+
+    /// Whether a connected peer lacks events of this replica, or may lack them because it has not answered yet.
+    #[must_use]
+    pub fn owes_events(&self) -> bool {
+        let Some(Feeds::Gossiping(machine)) = self.kind.replica().map(|own| &own.feeds) else {
+            return false;
+        };
+        let peers = self.neighbours.iter();
+        let mut peers =
+            peers.filter(|(link, met)| !met.lacks_store && !machine.is_on_other_branch(**link));
+        peers.any(|(link, _)| {
+            machine.lag_of(*link).is_some_and(|lag| lag.behind > 0) || self.has_unconfirmed_writes()
+        })
+    }
+
+    /// Returns a number that changes whenever this replica attaches a file.
+    #[must_use]
+    pub fn own_files_version(&self) -> u64 {
+        self.kind.replica().map_or(0, |own| own.own_files_version)
+    }
+
+    /// Returns the files that this replica has attached after a timestamp, each with the timestamp of its event. It visits
+    /// all bag nodes that have attributes.
+    #[must_use]
+    pub fn own_files(&self, after: Stamp) -> Vec<(Stamp, BlobId)> {
+        let Some(replica) = self.kind.replica() else {
+            return Vec::new();
+        };
+        let files = replica.reducer.files_of(replica.key(), after).into_iter();
+        Vec::from_iter(files.filter_map(|(stamp, file)| Some((stamp, blob_of(&file)?))))
     }
 
     /// Whether the connected peers have the same events as this replica, all events are on disk, and no event is about

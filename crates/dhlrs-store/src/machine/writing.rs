@@ -3,7 +3,7 @@
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_document::{Context, LabelSeed};
-use dhlrs_policy::PolicyBindings;
+use dhlrs_policy::{PolicyBindings, rebase_text};
 use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::record::Record;
@@ -159,6 +159,10 @@ impl Store {
         }
         let intent = rest.as_ref().unwrap_or(intent);
         self.guards().check(intent)?;
+        self.with_kind(|kind, cx| match kind {
+            Kind::Replicated(own) => own.check_caught_up(&mut cx.replica(), intent),
+            _ => Ok(()),
+        })?;
         let planned = self.plan(now, caller, intent)?;
         let result = self.order(now, caller, &planned.intent, session);
         let (mut ordered, decided) = result.map_err(|refusal| planned.renumber(refusal))?;
@@ -191,6 +195,13 @@ impl Store {
                 PolicyBindings::of_root(head.bag.root().attributes())
                     .policy_at(path)
                     .is_some()
+            },
+            rebase_text: &|path, [base, saved, stored]| {
+                let bindings = PolicyBindings::of_root(head.bag.root().attributes());
+                let policies = self.kind.replica()?.reducer.policies();
+                let merges =
+                    policies.merges_text(bindings.policy_at(&head.bag.stored_node(path)?.path())?);
+                merges.then(|| rebase_text(base, saved, stored))
             },
             seed: LabelSeed {
                 wall_ms: now.wall_ms,

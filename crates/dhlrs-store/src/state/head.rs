@@ -215,6 +215,7 @@ impl Head {
             | Record::Replacing(..)
             | Record::Sealed(_)
             | Record::DraftsDropped
+            | Record::Fact(_)
             | Record::Merged { .. }
             | Record::Rules(_)
             | Record::RulesRead(_)

@@ -55,6 +55,7 @@ impl Guards<'_> {
             Extra::Confirm
             | Extra::Literal
             | Extra::Untyped
+| Extra::FromTopic
             | Extra::Whole(_)
             | Extra::Add { .. }
             | Extra::Expire { .. }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use dhlrs_bag::document::Action;
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::{Edit, GuardedEdit, NodeId, Precondition, marks};
 use dhlrs_document::{Context, Plan, PlanError, check_edit, plan};
 use dhlrs_path::Path;
@@ -68,6 +68,7 @@ impl<'a> Planned<'a> {
         };
         if plan.edits.len() != given.edits.len()
             || !plan.adds.is_empty()
+            || !plan.whole.is_empty()
             || !plan.repositioned.is_empty()
             || !plan.edits.iter().all(is_given)
         {
@@ -145,6 +146,11 @@ fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
         .adds
         .into_iter()
         .map(|(_, path, amount)| Extra::Add { path, amount });
+    // The unchanged fields of a saved form or file must not undo the edits of other replicas.
+    let is_bulk = given
+        .edits
+        .iter()
+        .any(|own| writes_several_values(&own.edit));
     Intent {
         msg_id: given.msg_id,
         edits: plan
@@ -161,7 +167,21 @@ fn intent_of(head: &Head, given: &Intent, plan: Plan<'_>) -> Intent {
         extras: options
             .chain(read)
             .chain(adds)
+            .chain(is_bulk.then_some(Extra::Literal))
             .chain(plan.whole.into_iter().map(Extra::Whole))
             .collect(),
+    }
+}
+
+fn writes_several_values(edit: &Edit) -> bool {
+    let Edit::Document { action, .. } = edit else {
+        return false;
+    };
+    match &**action {
+        Action::Patch(patch) => {
+            patch.has(|part| matches!(part, Document::Object(fields) if fields.len() > 1))
+        }
+        Action::Import(_) => true,
+        _ => false,
     }
 }

@@ -33,12 +33,12 @@ fn raced(same: &GuardedEdit, other: &GuardedEdit, extras: &[Extra]) -> Mesh {
 #[test]
 fn values_attributes_and_bags_are_confirmed() {
     let gate = Branch::from_rows([Row::value(0, Label::new("open").unwrap(), 1)]).unwrap();
-    for (same, other) in [
-        (set("gate.open", 1), set("gate.open", 2)),
-        (set("gate?open", 1), set("gate?open", 2)),
-        (set("gate", gate), set("gate.open", 2)),
+    for (same, other, unconfirmed) in [
+        (set("gate.open", 1), set("gate.open", 2), 1_i64),
+        (set("gate?open", 1), set("gate?open", 2), 2),
+        (set("gate", gate), set("gate.open", 2), 2),
     ] {
-        for (extras, wins) in [(&[][..], 2_i64), (&[Extra::Confirm], 1)] {
+        for (extras, wins) in [(&[][..], unconfirmed), (&[Extra::Confirm], 1)] {
             let mesh = raced(&same, &other, extras);
             let tree = mesh.nodes[0].store.published();
             let gate = tree.root().children().next().unwrap();

@@ -107,10 +107,11 @@ fn a_policy_without_effect_is_a_problem_while_its_cause_lasts() {
     let has = |bench: &mut Bench, kind| bench.problems().contains(&kind);
     bench.bind("tanks.*", "median");
     assert!(has(bench, "policy_without_function"));
-    bench.bind("tanks.*", "max");
-    assert!(!has(bench, "policy_without_function"));
+    bench.bind("tanks.*", dhlrs_bag::Value::Null);
     bench.set("tanks.t1.level", 1);
     bench.set("tanks.t2.level", 1);
+    bench.bind("tanks.*", "max");
+    assert!(!has(bench, "policy_without_function"));
     bench.remove("tanks.t1");
     assert!(has(bench, "policy_on_bag"));
     bench.remove("tanks.t2");

@@ -82,7 +82,7 @@ fn a_large_message_travels_alone() {
 fn after_a_lost_request_messages_go_alone_until_the_forward_has_caught_up() {
     let mut bench = waiting(&["a", "b"]);
     refuse(&mut bench, RefusalKind::Timeout);
-    assert_eq!(alone(&mut bench), []);
+    assert!(alone(&mut bench).is_empty());
     bench.pass_ms(100);
     let again = sent(&mut bench);
     assert_eq!(again.len(), 2);

@@ -116,7 +116,7 @@ fn a_conflict_ends_when_its_winner_is_replaced_confirmed_or_removed() {
         (set("pump.make", "new"), vec![], 2),
         (set("pump", half), vec![Extra::Confirm], 2),
         (remove("pump"), vec![], 2),
-        (set("gate.state", "open"), vec![], 4),
+        (set("gate.state", "open"), vec![], 2),
         (set("pump.hours", 8), vec![], 4),
     ] {
         for is_compacted in [false, true] {

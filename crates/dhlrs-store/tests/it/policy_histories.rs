@@ -2,9 +2,9 @@
 
 use dhlrs_bag::Value;
 use dhlrs_policy::Sibling;
-use dhlrs_wire::{ControlRequest, DraftsRequest, Request};
+use dhlrs_wire::{ControlRequest, DraftsRequest, Extra, Request};
 
-use crate::bench::{Bench, local, path, resolvers, set};
+use crate::bench::{Bench, intent, local, path, resolvers, set};
 use crate::mesh::{Mesh, key};
 use crate::policy_oracle::{Known, Oracle, Shown, User};
 use crate::rooted::let_the_root_mark;
@@ -131,7 +131,11 @@ impl History {
             }
             "set" | "null" => {
                 let value = (action == "set").then_some(number);
-                node.set("a.x", value.map_or(Value::Null, Value::Int));
+                // The oracle has the rules of writes whose sender gets no answer.
+                let edits = vec![set("a.x", value.map_or(Value::Null, Value::Int))];
+                let id =
+                    node.write_with(local(), intent([0; 16], 0, edits), vec![Extra::FromTopic]);
+                node.answer(id).unwrap().unwrap();
                 self.oracle.set(user, value);
             }
             // After a compaction, the next value would return to the first incarnation. A concurrent write would then make a

@@ -78,10 +78,15 @@ fn policies_hold_for_the_fields() {
     node.bind("*.driver", "first");
     let first = node.set("van", json(r#"{"driver":"a","speed":{"top":90}}"#));
     assert_eq!(
-        node.set("van", json(r#"{"driver":"b","speed":{"top":70}}"#)),
+        node.set("van", json(r#"{"driver":"a","speed":{"top":70}}"#)),
         first
     );
-    node.set("van", json(r#"{"driver":"c","speed":{"top":95}}"#));
+    node.set("van", json(r#"{"driver":"a","speed":{"top":95}}"#));
+    let taken = node.write(vec![set(
+        "van",
+        json(r#"{"driver":"c","speed":{"top":99}}"#),
+    )]);
+    assert_eq!(taken.unwrap_err().kind(), dhlrs_wire::RefusalKind::Exists);
     assert_eq!(node.warnings(), [""; 0]);
     assert_all_show(&mut mesh, r#"{"van":{"driver":"a","speed":{"top":95}}}"#);
 }
@@ -266,22 +271,6 @@ fn a_policy_gives_no_item_of_a_list_the_value_of_another() {
         assert_eq!(node.shown("list.0.top").as_deref(), Some(top));
         assert_eq!(warnings_with(&mut node, "list was cleared"), warnings);
     }
-}
-
-#[test]
-fn a_policy_that_names_a_bag_is_warned_of_once() {
-    let mut node = Mesh::of(1).nodes.remove(0);
-    node.set("vans.v1.fuel", 9);
-    for pattern in ["seats.*", "vans.**", "vans.*.fuel"] {
-        node.bind(pattern, "first");
-    }
-    assert_eq!(node.warnings(), [""; 0]);
-    node.bind("vans.*", "max");
-    assert_eq!(warnings_with(&mut node, "no effect on vans.v1"), 1);
-    node.set("seats", json(r#"{"s1":{"guest":7}}"#));
-    node.set("seats.s2.guest", 8);
-    assert_eq!(warnings_with(&mut node, "no effect on seats.s1"), 1);
-    assert_eq!(node.warnings().len(), 2);
 }
 
 fn branch() -> impl Strategy<Value = Branch> {

@@ -58,7 +58,11 @@ fn text_of(row: &ReadRow, attribute: &str) -> String {
 }
 
 fn removed(node: &mut Bench) -> Vec<(String, RemovedRecord)> {
-    let rows = conflict_rows(node)
+    records_in(conflict_rows(node))
+}
+
+fn records_in(rows: Vec<ReadRow>) -> Vec<(String, RemovedRecord)> {
+    let rows = rows
         .into_iter()
         .filter(|row| row.attributes.get(views::RECORD).is_some());
     rows.map(|row| {

@@ -78,6 +78,10 @@ pub enum AdminRequest {
     UnmetLines {
         name: String,
     },
+    /// Like `Welcome`, from a browser.
+    WelcomeBrowser,
+    /// Ends the caller's feeds, because it deletes its replica and its key.
+    Leave,
 }
 
 /// An edit of the access file. Edits are idempotent.
@@ -189,7 +193,11 @@ impl AdminRequest {
     pub const fn needs_admin(&self) -> bool {
         !matches!(
             self,
-            Self::Enrol { .. } | Self::EnrolAgain { .. } | Self::Welcome
+            Self::Enrol { .. }
+                | Self::EnrolAgain { .. }
+                | Self::Welcome
+                | Self::WelcomeBrowser
+                | Self::Leave
         )
     }
 }

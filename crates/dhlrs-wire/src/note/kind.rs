@@ -40,19 +40,13 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A merge policy has kept another value.
-    Overruled "overruled" "to claim a path, write it with `if_missing`",
-    /// An offline replica already had the value, and has written nothing.
-    UnchangedOffline "unchanged_offline" "`confirm` writes the value anyway",
-    /// A merge policy compares a string with a number, and has kept the old value.
-    TextAmongNumbers "text_among_numbers" "remove the bag node, and then write only numbers",
     /// A write has closed the conflict of a removed record without one of its edits.
     EditsDismissed "edits_dismissed" "the values stay in the path's history until it is compacted",
     /// A read of stored data leaves out a derived value.
     DerivedLeftOut "derived_left_out" "read that path directly to get its current value",
     /// An export shows one side of a conflict.
     OpenConflicts "open_conflicts" "`conflicts` lists the other values",
-    /// The replicas are in sync, but no peer has some files of this node.
+    /// The replicas are in sync, but some files of this node are at no peer, because only radios and browsers are connected.
     FilesOnlyHere "files_only_here" "keep this node until a peer has fetched the files",
     /// No record has a field that a query names.
     UnknownField "unknown_field" "check the spelling",
@@ -66,14 +60,6 @@ impl NoteKind {
     /// `None`: the remedy for Rust suits this interface too.
     pub(super) const fn remedy_for(self, interface: Interface) -> Option<&'static str> {
         let (command_line, json) = match self {
-            Self::Overruled => (
-                "to claim a path, write it with --if-missing",
-                "to claim a path, write it on the condition that it is missing",
-            ),
-            Self::UnchangedOffline => (
-                "--confirm writes the value anyway",
-                "the option `confirm` writes the value anyway",
-            ),
             Self::FilesOnlyHere => (
                 "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",
                 self.remedy(),

@@ -124,6 +124,8 @@ fn kinds_and_causes_keep_their_numbers() {
         AddToText,
         AddUnderPolicy,
         FailedCheck,
+        NotCaughtUp,
+        BrowserReplica,
     ];
     for (number, cause) in causes.iter().enumerate() {
         assert_eq!(

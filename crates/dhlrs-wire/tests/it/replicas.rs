@@ -133,6 +133,7 @@ pub(crate) fn control_requests() -> impl Iterator<Item = ControlRequest> {
         },
         ControlRequest::Revoke { author },
         ControlRequest::Evict { author },
+        ControlRequest::Browser { author },
         ControlRequest::Adopt {
             number: 12,
             id: EventId::from_bytes([6; 32]),

@@ -36,6 +36,7 @@ fn place(message: &Message) -> usize {
                 ControlRequest::Revoke { .. } => 41,
                 ControlRequest::Evict { .. } => 42,
                 ControlRequest::Adopt { .. } => 43,
+                ControlRequest::Browser { .. } => 52,
             },
             Request::MarkCheckpoint { .. } => 44,
             Request::Blob(request) => match **request {
@@ -84,13 +85,13 @@ fn place(message: &Message) -> usize {
 
 #[test]
 fn every_kind_of_message_survives() {
-    let mut seen = [false; 52];
+    let mut seen = [false; 53];
     for message in messages() {
         let bytes = message.encode().unwrap();
         assert_eq!(Message::decode(&bytes).unwrap(), message);
         seen[place(&message)] = true;
     }
-    assert_eq!(seen, [true; 52]);
+    assert_eq!(seen, [true; 53]);
 }
 
 #[test]

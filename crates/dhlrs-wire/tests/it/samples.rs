@@ -360,6 +360,8 @@ fn status() -> Status {
             cluster: None,
             backlogs: Vec::new(),
             indexes: Vec::new(),
+            delaying_compaction: vec!["phone/hill".to_owned()],
+            conflicts: Some(2),
         }],
         peers: vec![PeerStatus {
             node: "b/main".parse().unwrap(),
@@ -407,7 +409,7 @@ pub(crate) fn outcome() -> WriteOutcome {
     outcome.skipped = 4;
     outcome.refusals = vec![Refusal::new(RefusalKind::Exists, "a.b is there already")];
     outcome.replaced = vec![ReplacedBag::new("a.c".to_owned(), 2)];
-    outcome.notes = vec![Note::new(NoteKind::Overruled, &path("a"), "split")];
+    outcome.notes = vec![Note::new(NoteKind::EditsDismissed, &path("a"), "split")];
     outcome
 }
 

@@ -130,6 +130,26 @@ async fn a_photo_is_sent_once_and_gives_way_to_a_change() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_photo_is_not_offered_by_radio_and_a_sync_says_so() {
+    let (radio, air) = Radio::builder().bit_per_s(1_200).build();
+    air.carry(async {
+        let (base, team) = (Site::base(&radio).await, Site::team(&radio, 1).await);
+        let photo = std::io::Cursor::new(noise(20_000));
+        team.field.attach("photo", photo).await.unwrap();
+        let synced = team.field.sync().timeout(10 * MINUTE).await.unwrap();
+        let kinds = Vec::from_iter(synced.notes.iter().map(|note| note.kind.name()));
+        assert_eq!(kinds, ["files_only_here"]);
+        sleep(10 * MINUTE).await;
+        let missing = base
+            .field
+            .missing_attachments(dhlrs::path::Path::ROOT)
+            .await;
+        assert_eq!(missing.unwrap().len(), 1);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_backlog_of_100_records_takes_less_than_half_of_its_single_changes() {
     let (radio, air) = Radio::builder().bit_per_s(1_200).build();
     air.carry(async {

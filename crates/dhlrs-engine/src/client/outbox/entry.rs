@@ -1,6 +1,6 @@
 //! One write in the outbox, and the effect of refusals on it.
 
-use dhlrs_wire::{Answer, Extra, Refusal, RefusalKind};
+use dhlrs_wire::{Answer, Extra, Refusal, RefusalCause, RefusalKind};
 
 use super::{Effect, OwnWrite};
 use crate::requests::origin::Origin;
@@ -53,6 +53,14 @@ impl Entry {
             RefusalKind::TooLarge if !self.is_empty() => refusal.clone(),
             RefusalKind::Denied | RefusalKind::Unsupported if !self.is_empty() => {
                 self.take_back(refusal.outcome_unknown());
+                self.mark(refusal.clone())
+            }
+            // The next writes need not wait for a peer that may be away for days.
+            RefusalKind::Unavailable
+                if refusal.specific_cause() == Some(RefusalCause::NotCaughtUp)
+                    && !self.is_empty() =>
+            {
+                self.take_back(false);
                 self.mark(refusal.clone())
             }
             _ => return false,

@@ -5,7 +5,6 @@ use std::time::Duration;
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::Path;
 use dhlrs_wire::{LockRequest, Refusal, RefusalKind};
-use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::api::request::RequestOptions;
@@ -18,13 +17,13 @@ const PAUSE_MS_MAX: u64 = 500;
 /// The minimum request timeout, even when the wait for the lock is about to expire.
 const LAST_ANSWER_MS: u64 = 2_000;
 
+#[derive(Debug)]
 pub(super) struct Claim {
     options: RequestOptions,
     request: LockRequest,
     pub(super) holder: Path<'static>,
-    /// Whether the store may have granted the lock while no task is renewing it. If so, dropping the claim releases the
-    /// lock.
-    is_in_doubt: bool,
+    /// Whether the store may have granted the lock. If so, dropping the claim releases the lock.
+    pub(super) may_hold: bool,
 }
 
 impl Claim {
@@ -33,8 +32,18 @@ impl Claim {
             holder: request.holder()?,
             options,
             request,
-            is_in_doubt: false,
+            may_hold: false,
         })
+    }
+
+    /// Returns a copy that never releases the lock.
+    pub(super) fn for_renewals(&self) -> Self {
+        Self {
+            options: self.options.clone(),
+            request: self.request.clone(),
+            holder: self.holder.clone(),
+            may_hold: false,
+        }
     }
 
     /// Retries until the lock is granted. Returns the fencing token, and an instant from before the
@@ -46,13 +55,13 @@ impl Claim {
         let mut has_reached_store = false;
         let is_limited = !wait.is_zero() && wait != Duration::MAX;
         loop {
-            self.is_in_doubt = true;
+            self.may_hold = true;
             let mut timeout = self.options.timeout();
             if is_limited {
                 timeout = timeout.min(left().max(Duration::from_millis(LAST_ANSWER_MS)));
             }
             let result = self.attempt(left(), timeout).await;
-            self.is_in_doubt = result.as_ref().is_err_and(may_pass);
+            self.may_hold = result.as_ref().is_err_and(may_pass);
             let Err(error) = &result else {
                 return result;
             };
@@ -130,11 +139,14 @@ impl Claim {
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        if self.is_in_doubt
-            && let Ok(runtime) = Handle::try_current()
-        {
+        if self.may_hold {
+            let shared = &self.options.handle.shared;
+            let (release, pending) = (self.release(), shared.releases.subscribe());
             // The request timeout limits how long the task runs. If the release fails, the lock expires.
-            runtime.spawn(self.release().into_future());
+            shared.runtime.spawn(async move {
+                let _ = release.await;
+                drop(pending);
+            });
         }
     }
 }

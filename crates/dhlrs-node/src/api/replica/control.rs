@@ -50,7 +50,7 @@ impl StoreHandle {
         self.decide(ControlRequest::Adopt { number, id })
     }
 
-    fn decide(&self, request: ControlRequest) -> DecideBuilder {
+    pub(crate) fn decide(&self, request: ControlRequest) -> DecideBuilder {
         DecideBuilder {
             options: RequestOptions::of(self),
             request,

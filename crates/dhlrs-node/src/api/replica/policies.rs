@@ -1,5 +1,7 @@
 //! The merge policies of a replicated store, and its conflicts.
 
+use std::time::Duration;
+
 use dhlrs_bag::{Attributes, Name, Value};
 pub use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{ParsePathError, Path, Pattern};
@@ -14,7 +16,7 @@ use crate::api::write::WriteBuilder;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Binds a merge policy to the paths that match a pattern: `last`, `max`, `min`, `first`, `all`, or one that
+    /// Binds a merge policy to the paths that match a pattern: `last`, `max`, `min`, `first`, `all`, `text`, or one that
     /// [`StoreOptions::policy`](crate::StoreOptions::policy) has added. The binding is replicated, and applies to later
     /// writes. Existing values do not change.
     ///
@@ -44,6 +46,20 @@ impl StoreHandle {
             options: RequestOptions::of(self),
             path: path.into_path(),
         }
+    }
+
+    /// Returns the number of open conflicts.
+    #[doc(hidden)]
+    pub async fn conflict_count(&self, timeout: Duration) -> Result<u64, Error> {
+        let mut options = RequestOptions::of(self);
+        options.named_timeout = Some(timeout);
+        let rows = options
+            .view(views::CONFLICT_COUNT, Path::ROOT, Attributes::new())
+            .await?;
+        let count = rows
+            .first()
+            .and_then(|row| row.value.as_ref()?.as_int()?.try_into().ok());
+        count.ok_or_else(Error::unexpected)
     }
 
     /// Writes back the [`record`](FoundConflict::record) of a conflict with its attributes and files, and closes the

@@ -22,7 +22,8 @@ const PAUSE_MS_MIN: u64 = 20;
 const PAUSE_MS_MAX: u64 = 500;
 
 impl StoreHandle {
-    /// Waits until this replica has at least one connected peer, and the same state as all its connected peers.
+    /// Waits until this replica has at least one connected peer, and the same state as all its connected peers. It then
+    /// copies each attached file that only this replica has to a peer, except by radio and to browsers.
     ///
     /// Replicas synchronise without this call. Use it to find out when it is safe to shut down or disconnect.
     pub fn sync(&self) -> SyncBuilder {
@@ -164,19 +165,23 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
         );
         return Err(SyncError::new(SyncErrorKind::Drafts, message));
     }
+    let is_near = store.is_local() || node.links().contains_key(holder);
+    let is_fast =
+        |peer: &&FeedPeer| is_near && lines.get(&peer.node).is_none_or(|line| !line.is_slow);
+    let (near, far): (Vec<_>, Vec<_>) = status.peers.iter().partition(is_fast);
+    let [near, far] = [near, far]
+        .map(|peers| Vec::from_iter(peers.into_iter().map(|peer| replica_at(peer, &store))));
+    let check = sole_files::FileCheck {
+        store: &store,
+        near,
+        far,
+        timeout,
+    };
+    let note = check.deliver().await?;
     let lacking_attachments = match builder.with_attachments {
         true => lacking_at_peers(&store, &status, timeout).await,
         false => Vec::new(),
     };
-    let peers = Vec::from_iter(status.peers.iter().map(|peer| replica_at(peer, &store)));
-    let is_near = store.is_local() || node.links().contains_key(holder);
-    let check = sole_files::FileCheck {
-        store: &store,
-        peers,
-        timeout,
-        may_be_slow: !is_near || lines.values().any(|line| line.is_slow),
-    };
-    let note = check.note().await;
     Ok(Synced {
         notes: Vec::from_iter(note),
         peers: status.peers.into_iter().map(|peer| peer.node).collect(),
@@ -256,7 +261,7 @@ async fn distance(
 }
 
 /// Asks a peer for its state, because the counts lack the events that it has not announced yet. `None`: the state is
-/// equal, or the peer does not let this caller read its state.
+/// equal. If the peer hides its state from this caller, it is enough that this replica has all its events.
 async fn difference(
     store: &StoreHandle,
     timeout: Duration,
@@ -266,7 +271,17 @@ async fn difference(
     match replica_at(peer, store).feeds().timeout(timeout).await {
         Ok(theirs) => (theirs.state_hash != own.state_hash)
             .then(|| SyncObstacle::OtherState(peer.node.clone())),
-        Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => None,
+        Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => {
+            let token = match replica_at(peer, store).token().timeout(timeout).await {
+                Ok(token) => token,
+                Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => return None,
+                Err(_) => return Some(SyncObstacle::NoAnswer(peer.node.clone())),
+            };
+            let reached = store.reach(&token).timeout(timeout).await;
+            reached
+                .err()
+                .map(|_| SyncObstacle::OtherState(peer.node.clone()))
+        }
         Err(_) => Some(SyncObstacle::NoAnswer(peer.node.clone())),
     }
 }

@@ -7,12 +7,14 @@ use dhlrs_bag::Edit;
 use dhlrs_bag::document::Document;
 use dhlrs_document::Basis;
 use dhlrs_path::{ParsePathError, Path};
+use dhlrs_policy::rebase_text;
 use dhlrs_wire::{Extra, Refusal, RefusalKind, View, WriteOutcome};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::api::conversions::IntoPath;
+use crate::api::replica::policies::BoundPolicy;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::api::typed::structs::{Found, typed_set};
 use crate::api::write::Envelope;
@@ -188,18 +190,47 @@ impl TypedBase {
             let message = "a write with `base` needs the path of a bag node, not of an attribute";
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
+        let (handle, timeout) = (envelope.handle.clone(), envelope.timeout);
+        let outdated = match self.try_save(envelope.clone(), path, value, &[]).await {
+            Err(error) if error.refusal() == Some(RefusalKind::PreconditionFailed) => error,
+            outcome => return outcome,
+        };
+        // Only a failed save pays for this read.
+        let policies = handle.policies().timeout(timeout).await.unwrap_or_default();
+        if !policies.iter().any(merges_text) {
+            return Err(outdated);
+        }
+        self.try_save(envelope, path, value, &policies).await
+    }
+
+    async fn try_save(
+        &self,
+        envelope: Envelope,
+        path: &Path<'static>,
+        value: &Document,
+        policies: &[BoundPolicy],
+    ) -> Result<WriteOutcome, Error> {
+        let rebase = |path: &Path<'_>, [base, saved, stored]: [&str; 3]| {
+            let bound = policies.iter().find(|own| own.pattern.matches_path(path))?;
+            merges_text(bound).then(|| rebase_text(base, saved, stored))
+        };
         let written = Rewrite::new(envelope, path, View::Stored).run(|found, seed| {
             let removed = || {
                 let message = format!("`{path}` was removed since the base was read");
                 Refusal::new(RefusalKind::PreconditionFailed, message)
             };
             let basis = (self.read)(found)?.ok_or_else(removed)?;
-            Ok(Some(
-                basis.difference(&basis.merged(&self.document, value)?, seed)?,
-            ))
+            Ok(Some(basis.difference(
+                &basis.merged(&self.document, value, &rebase)?,
+                seed,
+            )?))
         });
         written.await?.ok_or_else(Error::unexpected)
     }
+}
+
+fn merges_text(bound: &BoundPolicy) -> bool {
+    bound.name.as_str() == "text"
 }
 
 fn basis_of<T: Serialize + DeserializeOwned>(found: &Found, value: &T) -> Result<Basis, Error> {

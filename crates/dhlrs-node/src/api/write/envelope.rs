@@ -18,7 +18,7 @@ use crate::mailbox::turns::Turn;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
-    pub(super) handle: StoreHandle,
+    pub(crate) handle: StoreHandle,
     pub(super) precondition: Option<Precondition>,
     /// The revision since which the bag nodes of all edits must be unchanged.
     pub(super) unchanged_since: Option<RevisionFrom>,

@@ -161,6 +161,7 @@ impl<'a> Session<'a> {
         let edits = edits_of(path, message, |warning| self.task.warn_once(warning))?;
         let write = WriteBuilder::new(self.store.clone(), Ok(edits), true)
             .with_extra(self.task.lead.map(Extra::Lead))
+            .with_extra(Some(Extra::FromTopic))
             .cause(Vec::from_iter(message.id.map(|_| ACKNOWLEDGED)))
             .timeout(Duration::from_millis(WRITE_MS_MAX));
         Ok(Some(write))

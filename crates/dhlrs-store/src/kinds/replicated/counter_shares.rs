@@ -1,7 +1,7 @@
 //! Counters and merge policies of a replica: the process's share tag, and the functions that have merged the replica's
 //! values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::Bag;
 use dhlrs_clock::Time;
@@ -96,7 +96,7 @@ impl Replica {
         feed.filter(|_| !self.drafts.keys().any(|id| self.wrote(id)))
     }
 
-    /// Drops reapplied writes that would undo additions to a share.
+    /// Drops reapplied writes that would undo additions to a share, or edits of a text.
     pub(crate) fn spare_shares(&self, transactions: &mut [Vec<Payload>]) {
         // Drafts from two old replicas can contain totals for the same share in any order, so also compare the drafts
         // with each other.
@@ -124,6 +124,7 @@ impl Replica {
             lowers
         };
         for transaction in transactions {
+            drop_text_folds(transaction);
             transaction.retain(|own| !lowers(own));
             // The log needs at least one event to record that a draft was applied.
             if transaction.is_empty() {
@@ -149,4 +150,17 @@ impl Replica {
         let names = self.reducer.policies().own_names();
         names.map(ToString::to_string).collect()
     }
+}
+
+/// Drops the Clear before the folded state of a text. Written again, it would also remove the edits that came later.
+fn drop_text_folds(transaction: &mut Vec<Payload>) {
+    let texts = BTreeSet::from_iter(transaction.iter().filter_map(|own| {
+        match own {
+            Payload::Tree(op) => Reducer::as_share(op.node())
+                .filter(|(label, _)| label.is_text())
+                .map(|(_, text)| text.id()),
+            _ => None,
+        }
+    }));
+    transaction.retain(|own| !matches!(own, Payload::Tree(TreeOp::Clear { node, .. }) if texts.contains(&node.id())));
 }

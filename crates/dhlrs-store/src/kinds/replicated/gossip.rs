@@ -33,6 +33,7 @@ impl Replicated {
         self.follow_withdrawn(cx, now);
         self.tell_of_drafts(drafts, out);
         self.follow_return(cx, now, out);
+        self.write_overtaken_repeats(cx, now);
         if self.next_beacon_ms.is_none() {
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
         }
@@ -112,6 +113,7 @@ impl Replicated {
             self.feed_outputs(cx, now, outputs, is_live, &mut inputs, out);
         }
         self.note_filling(cx, now);
+        self.note_caught_up(cx);
         if let Some((feed, _)) = self.replica.unheard
             && let Some(machine) = self.replica.machine_mut()
             && machine.unheard().is_none()
@@ -335,6 +337,7 @@ proof.number()
             unused_ms: 0,
             parts,
         });
+        self.note_merged(&list);
         let meta = Meta {
             revision,
             ..Meta::default()

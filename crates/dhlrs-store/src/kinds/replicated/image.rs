@@ -7,7 +7,9 @@ use dhlrs_identity::PublicKey;
 use dhlrs_reducer::ReducerReader;
 
 use crate::config::Replication;
-use crate::durable::replica::{Draft, DraftId, ReplicaHead, ReplicaImage, ReplicaPart, StoredRun};
+use crate::durable::replica::{
+    Draft, DraftId, LocalFact, ReplicaHead, ReplicaImage, ReplicaPart, StoredRun,
+};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::keys;
 use crate::kinds::replicated::replica::{Feeds, OwnFeed, Replica};
@@ -57,6 +59,7 @@ impl Replica {
             promised: self.promised.clone(),
             arriving: self.arriving.clone(),
             merged_by: self.merged_by.clone(),
+            facts: self.facts.to_vec(),
         }
     }
 }
@@ -76,6 +79,7 @@ pub(crate) struct ReplicaReader {
     promised: BTreeMap<PublicKey, Capability>,
     arriving: Vec<u8>,
     merged_by: Option<Vec<String>>,
+    facts: Vec<LocalFact>,
 }
 
 impl ReplicaReader {
@@ -109,6 +113,7 @@ impl ReplicaReader {
             }
             ReplicaPart::Arriving(piece) => self.arriving.extend(piece),
             ReplicaPart::Policies(names) => self.merged_by = Some(names),
+            ReplicaPart::Fact(fact) => self.facts.push(fact),
             ReplicaPart::Reducer(chunk) => {
                 self.reducer
                     .push(&chunk)
@@ -178,6 +183,9 @@ impl ReplicaReader {
         replica.promised = self.promised;
         replica.arriving = self.arriving;
         replica.merged_by = self.merged_by;
+        self.facts
+            .into_iter()
+            .for_each(|fact| replica.take_fact(fact));
         Ok(Some(replica))
     }
 }

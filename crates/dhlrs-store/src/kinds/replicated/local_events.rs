@@ -2,14 +2,13 @@
 //! events, and notifies subscribers.
 
 use dhlrs_bag::{Changes, Edit, Meta};
-use dhlrs_clock::Time;
+use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{Payload, Run, RunError};
 use dhlrs_resolver::Bound;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
-use crate::kinds::replicated::merge_warnings::{overruled_note, unchanged_note};
 use crate::kinds::replicated::plan::{Plan, Planner};
 use crate::kinds::replicated::replica::reduced_at;
 use crate::kinds::replicated::writing::Unwritten;
@@ -55,7 +54,7 @@ impl Replicated {
         let mut planner = Planner {
             grant: grant.as_ref(),
             intent,
-
+            now_ms: now.wall_ms,
             revision,
             room,
             random: cx.state.random(),
@@ -84,6 +83,7 @@ impl Replicated {
             later_removes,
             local,
             replacements,
+            repeats,
             share_writer,
             caller_bytes,
             saved_behind,
@@ -112,17 +112,14 @@ impl Replicated {
         {
             self.merge_warnings.note_outranked_copy(&path);
         }
-        if let Some((path, kept)) = &replacements.overruled {
-            ordered.notes.extend(overruled_note(bag, path, kept));
-        }
+        let repeated = if repeats.is_empty() {
+            Stamp::ZERO
+        } else {
+            replica.clock.next(now)
+        };
         if transactions.is_empty() {
-            if cx.neighbours.is_empty() {
-                ordered.notes.extend(
-                    unchanged_note(replica, planner.intent)
-                        .filter(|_| replacements.overruled.is_none()),
-                );
-            }
             ordered.changes = bag.apply(&local, revision);
+            self.save_repeats(state, repeated, repeats);
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
         let (now_ms, replaced) = (reduced_at(now), replacements.by_difference);
@@ -140,7 +137,6 @@ impl Replicated {
         let (changes, lost) = replica.show_own(now_ms, replaced.clone(), bag, revision);
         self.merge_warnings
             .note_cleared(&replacements.cleared_shares);
-        self.merge_warnings.note_written(bag, &changes);
         ordered.changes.extend(changes);
         ordered.lost = lost;
         let bound = Bound {
@@ -157,6 +153,8 @@ impl Replicated {
             .collect();
         materialised.extend(&materialised_now);
         ordered.materialised = materialised_now;
+        self.has_written = true;
+        self.save_repeats(state, repeated, repeats);
         Ok((
             ordered,
             Decided::Events {

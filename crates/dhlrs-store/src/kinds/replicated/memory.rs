@@ -1,4 +1,4 @@
-//! The memory of a replica, and the pause of its intake while the process is full.
+//! The memory of a replica, and the pause of its intake while the process is full or about to stop.
 
 use dhlrs_clock::Time;
 
@@ -21,7 +21,7 @@ impl Replicated {
         }
     }
 
-    /// Pauses or resumes the intake of events, as the memory of the process requires.
+    /// Pauses or resumes the intake of events.
     pub(super) fn follow_memory(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -44,8 +44,9 @@ impl Replicated {
         // A compaction needs the acknowledgement of each writer, which follows that writer's other events. Replicas that
         // become full together would wait for each other, so these events may use the headroom.
         let awaits_compaction = || self.can_compact() && self.replica.reducer.wants_mark();
-        state.memory.pressure == MemoryPressure::Full
-            && (state.memory.is_exhausted || !awaits_compaction())
+        state.is_leaving
+            || state.memory.pressure == MemoryPressure::Full
+                && (state.memory.is_exhausted || !awaits_compaction())
     }
 
     /// Returns the memory that the replica may need after it has continued from a checkpoint.

@@ -2,14 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::formats::value_to_json;
-use dhlrs_bag::{Bag, BagNode, Change, Content, Edit, GuardedEdit, Value};
-use dhlrs_path::{Path, Pattern};
-use dhlrs_policy::{PolicyBindings, PolicyName};
+use dhlrs_path::Path;
+use dhlrs_policy::PolicyName;
 use dhlrs_reducer::Reducer;
-use dhlrs_wire::{Intent, Note, NoteKind, WriteOrigin};
 
-use crate::kinds::replicated::replica::Replica;
 use crate::port::{Output, Outputs};
 
 #[derive(Debug, Default)]
@@ -18,8 +14,6 @@ pub(super) struct MergeWarnings {
     due: Vec<String>,
     /// The policies for which this process has already warned about a missing function.
     lacking: BTreeSet<PolicyName>,
-    /// The patterns that are bound to a policy but match a bag, each with that bag's path.
-    pub(super) naming_bags: Vec<(Pattern, Path<'static>)>,
     /// The number of copied writes that lost to an existing value under a policy.
     outranked_copies: u64,
 }
@@ -57,38 +51,6 @@ impl MergeWarnings {
         }
     }
 
-    /// Looks for bags that a policy's pattern matches: among the changes of a write, or in the whole tree after a new
-    /// binding. Each pattern gets one warning.
-    pub(super) fn note_written(&mut self, bag: &Bag, changes: &[Change]) {
-        let mut of_bags = changes
-            .iter()
-            .filter(|change| change.new.is_branch())
-            .peekable();
-        if of_bags.peek().is_none() {
-            return;
-        }
-        let bindings = PolicyBindings::of_root(bag.root().attributes());
-        (self.naming_bags)
-            .retain(|(known, _)| bindings.iter().any(|(pattern, _)| pattern == known));
-        for (pattern, policy) in bindings.iter() {
-            if !PolicyBindings::passes_over_bags(pattern, policy)
-                || self.naming_bags.iter().any(|(known, _)| known == pattern)
-            {
-                continue;
-            }
-            if let Some(found) = of_bags
-                .clone()
-                .find_map(|change| named_bag(bag, change, pattern))
-            {
-                self.naming_bags.push((pattern.clone(), found.clone()));
-                self.due.push(format!(
-                    "the policy `{policy}` of {pattern} has no effect on {found}, which is a bag: bind the policy to \
-                     the bag's values, such as {pattern}.FIELD, or write the bag as one value"
-                ));
-            }
-        }
-    }
-
     pub(super) fn emit(&mut self, reducer: &Reducer, out: &mut Outputs) {
         out.extend(self.due.drain(..).map(Output::Warning));
         for name in reducer.lacking_policies() {
@@ -100,59 +62,4 @@ impl MergeWarnings {
             }
         }
     }
-}
-
-/// The note for the writer of a value that a policy has ignored.
-pub(super) fn overruled_note(bag: &Bag, path: &Path<'_>, kept: &Value) -> Option<Note> {
-    let bindings = PolicyBindings::of_root(bag.root().attributes());
-    let policy = bindings.policy_at(path)?;
-    let kind = match policy.as_str() {
-        "first" => NoteKind::Overruled,
-        "max" | "min" => NoteKind::TextAmongNumbers,
-        _ => return None,
-    };
-    let message = format!(
-        "the policy `{policy}` has ignored the write: `{path}` stays {}",
-        value_to_json(kept)
-    );
-    Some(Note::new(kind, path, message))
-}
-
-/// The note for a caller whose `set` of one value has written nothing, in a store that others write too. A saved record
-/// gets none: it is meant to write only its differences.
-pub(super) fn unchanged_note(replica: &Replica, intent: &Intent) -> Option<Note> {
-    let [
-        GuardedEdit {
-            edit:
-                Edit::Set {
-                    path,
-                    content: Some(Content::Value(_)),
-                    ..
-                },
-            ..
-        },
-    ] = &intent.edits[..]
-    else {
-        return None;
-    };
-    let mut feeds = replica.feeds.set().frontier();
-    let is_shared = feeds.any(|(feed, _)| !replica.written.contains_key(&feed));
-    (is_shared && intent.origin() == WriteOrigin::Caller).then(|| {
-        let message = format!("nothing was written, because `{path}` already has this value here. This replica is offline, so an earlier write at another replica can still win");
-        Note::new(NoteKind::UnchangedOffline, path, message)
-    })
-}
-
-/// Returns a bag that matches the pattern, and that the change has written or bound to a policy.
-fn named_bag(bag: &Bag, change: &Change, pattern: &Pattern) -> Option<Path<'static>> {
-    let is_binding = |name| change.attributes.iter().any(|written| written.name == name);
-    let binds = change.path.is_root() && PolicyBindings::attribute(pattern).is_ok_and(is_binding);
-    if !(binds || dhlrs_trigger::touches_below(change)) || !pattern.intersects_subtree(&change.path)
-    {
-        return None;
-    }
-    let top = bag.node_by_id(change.id)?;
-    let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
-    let mut bags = nodes.filter(BagNode::is_bag).map(|node| node.path());
-    bags.find(|path| pattern.matches_path(path))
 }

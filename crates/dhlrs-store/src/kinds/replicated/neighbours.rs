@@ -18,6 +18,8 @@ pub(crate) struct Met {
     pub(crate) options: LinkOptions,
     /// Whether the link is a radio.
     pub(crate) is_slow: bool,
+    /// Whether the neighbour has answered that it has no replica of the store.
+    pub(crate) lacks_store: bool,
     /// The paths that the neighbour's key may write. `None`: the whole store.
     pub(crate) writable: Option<Vec<Path<'static>>>,
     /// Whether a warning about the neighbour's dropped events has been logged.
@@ -65,6 +67,7 @@ pub(crate) fn note_neighbour(
                 neighbour: neighbour.clone(),
                 options,
                 is_slow: false,
+                lacks_store: false,
                 writable: None,
                 is_reported: false,
                 clock_ahead_ms: None,
@@ -75,7 +78,13 @@ pub(crate) fn note_neighbour(
         Gossip::Clock { link, ahead_ms } if is_replica => {
             note_clock(neighbours, link, *ahead_ms, out)
         }
-        Gossip::Clock { .. } | Gossip::Received { .. } => {}
+        // The neighbour may have added the store since.
+        Gossip::Received { link, .. } => {
+            _ = neighbours
+                .entry(*link)
+                .and_modify(|met| met.lacks_store = false)
+        }
+        Gossip::Clock { .. } => {}
     }
 }
 

@@ -1,10 +1,8 @@
 //! Converts an intent to the payloads of local events, without changing any state.
 
-use std::error::Error as _;
-
-use dhlrs_bag::{Bag, Change, Edit, Op};
+use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Value};
 use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
-use dhlrs_policy::ShareWriter;
+use dhlrs_policy::{PolicyErrorKind, ShareWriter};
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
@@ -12,6 +10,7 @@ use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
+use crate::kinds::replicated::policy_bags::check_new_bags;
 use crate::kinds::replicated::removals::{begins_rewrite, later_events, settling_events};
 use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
@@ -28,6 +27,8 @@ pub(super) struct Plan {
     /// Ops that only remove overlays. They do not become events.
     pub(super) local: Vec<Op>,
     pub(super) replacements: Replacements,
+    /// The unchanged values whose time is saved instead of an event.
+    pub(super) repeats: Vec<(NodeId, Value)>,
     /// The writer of shares after these transactions.
     pub(super) share_writer: ShareWriter,
     /// The bytes that count towards the caller's grant.
@@ -44,6 +45,8 @@ pub(super) struct Planner<'a> {
     /// The grant of the caller. `None`: only this process's grant applies.
     pub(super) grant: Option<&'a CallerGrant>,
     pub(super) revision: u64,
+    /// The wall clock in ms.
+    pub(super) now_ms: u64,
     pub(super) room: Room,
     /// A random number, used as the share tag and as part of the feed id if the process needs a new tag or feed.
     pub(super) random: u64,
@@ -101,11 +104,18 @@ impl Planner<'_> {
             Some(_) => ShareWriter::new(self.random),
             None => replica.share_writer(self.random),
         };
+        let is_of_caller = self.intent.is_of_caller();
         let mut trial = Trial {
+            replica,
+            now_ms: self.now_ms,
+            is_of_caller,
+            is_computed: self.intent.extras.contains(&Extra::Literal),
+            repeats: Vec::new(),
             attempt: replica
                 .reducer
                 .store_attempt(&head.bag, shares, self.writes_differences)
                 .removing_whole(removes_whole)
+                .of_caller(is_of_caller)
                 .granted(capability.or_else(|| replica.capability())),
             confirms: self.intent.extras.contains(&Extra::Confirm),
             local: Vec::new(),
@@ -124,7 +134,16 @@ impl Planner<'_> {
         )?;
         let later = trial.attempt.take_later_removes();
         let later_removes = later.len();
-        let (Trial { attempt, local, .. }, emitted) = (trial, &self.intent.emitted);
+        let markers = trial.attempt.take_text_markers();
+        let (
+            Trial {
+                attempt,
+                local,
+                repeats,
+                ..
+            },
+            emitted,
+        ) = (trial, &self.intent.emitted);
         let (share_writer, replacements) = (attempt.share_writer(), attempt.replacements().clone());
         // A single edit may become several transactions, as a long sort does.
         let atomic = edits.atomic && (ordered.parts > 1 || !emitted.is_empty());
@@ -135,6 +154,7 @@ impl Planner<'_> {
         let mut transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
         let settling = settling_events(&replica.reducer, edits.extras);
         transactions.extend(settling.into_iter().map(|event| vec![event]));
+        transactions.extend(markers.into_iter().map(|op| vec![Payload::Tree(op)]));
         transactions.extend(later_events(later)?);
         let transactions = below(capability, transactions);
         let caller_bytes = match self.grant {
@@ -163,6 +183,7 @@ impl Planner<'_> {
             later_removes,
             local,
             replacements,
+            repeats,
             share_writer,
             caller_bytes,
             saved_behind,
@@ -174,6 +195,12 @@ impl Planner<'_> {
 #[derive(Debug)]
 struct Trial<'a> {
     attempt: Attempt<'a>,
+    replica: &'a Replica,
+    now_ms: u64,
+    is_of_caller: bool,
+    /// Whether a planner has computed the edits from a tree or a larger document, so that an unchanged value means nothing.
+    is_computed: bool,
+    repeats: Vec<(NodeId, Value)>,
     /// Whether a set operation also writes a value that is unchanged.
     confirms: bool,
     local: Vec<Op>,
@@ -185,8 +212,22 @@ impl Ground for Trial<'_> {
     }
 
     fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
+        if self.is_of_caller {
+            check_new_bags(self.attempt.bag(), ops)?;
+        }
         if self.confirms {
-            self.attempt.confirm(edit, ops).map_err(not_events)?;
+            return self.attempt.confirm(edit, ops).map_err(not_events);
+        }
+        let is_meant = self.is_of_caller && !self.is_computed;
+        match is_meant
+            .then(|| self.attempt.repetition(edit, ops))
+            .flatten()
+        {
+            Some(own) if self.replica.is_recent(&own, self.now_ms) => {
+                self.repeats.push((own.node, own.value))
+            }
+            Some(own) => self.attempt.repeat(own),
+            None => {}
         }
         Ok(())
     }
@@ -274,13 +315,16 @@ fn not_events(error: IntentError) -> Refusal {
     if let Some(edit) = error.as_edit() {
         return refusal_of(edit);
     }
+    let of_policy = error.as_policy();
     let kind = match error.kind() {
+        _ if of_policy.is_some_and(|own| own.kind() == PolicyErrorKind::Taken) => {
+            RefusalKind::Exists
+        }
         IntentErrorKind::TooLarge | IntentErrorKind::TooDeep => RefusalKind::TooLarge,
         IntentErrorKind::ConflictsFull => RefusalKind::StoreFull,
         IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
         _ => RefusalKind::Invalid,
     };
-    let of_policy = error.source().and_then(|source| source.downcast_ref());
     let cause = of_policy.and_then(crate::write::order::cause_of_add);
     Refusal::new(kind, error).with_cause(cause)
 }

@@ -18,8 +18,9 @@ const CONFLICTS_FULL_PERCENT: usize = 80;
 impl Replicated {
     pub(crate) fn problems(&mut self, state: &State) -> Vec<Problem> {
         self.drop_overtaken(state);
-        let replica = &self.replica;
         let mut problems = self.policy_problems(&state.head.bag);
+        problems.extend(self.lost_text_problem(&state.head.bag));
+        let replica = &self.replica;
         problems.extend(replica.control_problem());
         problems.extend(replica.removal_problems());
         problems.extend(self.join_problem());
@@ -91,7 +92,7 @@ impl Replicated {
             if !PolicyBindings::passes_over_bags(pattern, policy) {
                 continue;
             }
-            let bags = bags.get_or_insert_with(|| self.searched_bags(bag));
+            let bags = bags.get_or_insert_with(|| searched_bags(bag));
             let mut named = bags.iter().filter(|path| pattern.matches_path(path));
             if let Some(path) = named.find(|path| bindings.policy_at(path) == Some(policy)) {
                 let message = format!(
@@ -103,25 +104,23 @@ impl Replicated {
         problems
     }
 
-    /// Returns the bags to check against merge policies: bags that already caused a warning, and bags among the first
-    /// `SEARCHED_NODES_MAX` nodes of the tree.
-    fn searched_bags(&self, bag: &Bag) -> Vec<Path<'static>> {
-        let warned = self
-            .merge_warnings
-            .naming_bags
-            .iter()
-            .filter_map(|(_, path)| bag.stored_node(path));
-        let first = bag
-            .root()
-            .stored_walk()
-            .take(SEARCHED_NODES_MAX)
-            .map(|visited| visited.node);
-        warned
-            .chain(first)
-            .filter(BagNode::is_bag)
-            .map(|node| node.path())
-            .collect()
+    /// Reports the texts of this replica that have lost a conflict.
+    fn lost_text_problem(&mut self, bag: &Bag) -> Option<Problem> {
+        let ids = self.replica.reducer.lost_texts_of(self.replica.key());
+        let first = bag.node_by_id(*ids.first()?)?.path();
+        let message = format!(
+            "texts in which an edit of this replica has lost a conflict: {}, such as {first}",
+            ids.len()
+        );
+        Some(Problem::new(ProblemKind::EditsOverruled, message))
     }
+}
+
+/// Returns the bags to check against merge policies.
+fn searched_bags(bag: &Bag) -> Vec<Path<'static>> {
+    let first = bag.root().stored_walk().take(SEARCHED_NODES_MAX);
+    let bags = first.map(|visited| visited.node).filter(BagNode::is_bag);
+    bags.map(|node| node.path()).collect()
 }
 
 impl Replica {

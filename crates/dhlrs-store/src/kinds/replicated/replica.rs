@@ -6,11 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::{Bag, Change, Changes, Meta, NodeId};
+use dhlrs_bag::{Bag, Change, Changes, Meta, NodeId, marks};
 use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
 use dhlrs_feed::{
-    AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
-    FeedSet, OwnRecord, Payload, RunLimits, RunWriter, SignedRecord, StoreId, WrittenEvents,
+    AntiEntropy, Capability, Cell, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId,
+    FeedLinkId, FeedSet, OwnRecord, Payload, RunLimits, RunWriter, SignedRecord, StoreId, TreeOp,
+    WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_policy::ShareWriter;
@@ -24,6 +25,7 @@ use crate::durable::record::{Merged, OwnChange, Record};
 use crate::durable::replica::{Draft, DraftId, StoredRun};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::replicated::control::callers::CallerBytes;
+use crate::kinds::replicated::local_facts::LocalFacts;
 use crate::kinds::replicated::merging::Incoming;
 use crate::state::head::Head;
 
@@ -92,6 +94,9 @@ pub(crate) struct Replica {
     /// The names of the program's merge functions that were in use when readers last saw merged values. `None`: readers
     /// have seen no merged values.
     pub(crate) merged_by: Option<Vec<String>>,
+    pub(crate) facts: LocalFacts,
+    /// The number of local events that have attached a file since the log was last read from a checkpoint.
+    pub(crate) own_files_version: u64,
 }
 
 /// The feeds: a plain set while the log is read, and an exchange with peers afterwards.
@@ -211,6 +216,8 @@ impl Replica {
             unreduced: VecDeque::new(),
             share_writer: None,
             merged_by: None,
+            facts: LocalFacts::default(),
+            own_files_version: 0,
         }
     }
 
@@ -331,6 +338,10 @@ impl Replica {
             Record::Sealed(record) => return self.replay_seal(&record).map(|()| None),
             Record::DraftsDropped => {
                 self.drop_drafts();
+                return Ok(None);
+            }
+            Record::Fact(fact) => {
+                self.take_fact(fact);
                 return Ok(None);
             }
             _ => return Err(misplaced("an internal record")),
@@ -496,6 +507,10 @@ impl Replica {
         for dep in events.iter().flat_map(|(event, _)| &event.deps) {
             self.named.insert(dep.dot.feed, dep.dot.seq);
         }
+        self.own_files_version += events
+            .iter()
+            .filter(|(event, _)| attaches_file(event))
+            .count() as u64;
         if let Some(own) = &mut self.own {
             own.take(record, events);
         }
@@ -607,6 +622,10 @@ impl Replica {
         });
         deps.collect()
     }
+}
+
+fn attaches_file(event: &Event) -> bool {
+    matches!(&event.payload, Payload::Tree(TreeOp::Write { cell: Cell::Attribute(name), .. }) if name.as_str() == marks::BLOB)
 }
 
 /// Returns the wall-clock time to use when applying events, in ms. It is clamped to `WALL_MS_MAX`, so that a wrong

@@ -112,6 +112,7 @@ impl Salvage {
                 | ReplicaPart::Reducer(_)
                 | ReplicaPart::Promised(..)
                 | ReplicaPart::Policies(_)
+                | ReplicaPart::Fact(_)
                 | ReplicaPart::Arriving(_) => {}
             }
         }

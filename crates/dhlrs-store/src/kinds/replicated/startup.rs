@@ -37,6 +37,8 @@ impl Replicated {
         self.lanes.outdate_running();
         self.returning = Default::default();
         self.show_shares_again(cx, now);
+        self.note_empty_start(cx.state);
+        self.check_all_repeats();
         let is_rooted = self.replica.is_rooted();
         if !is_rooted {
             self.leave_last_feed(cx, now);

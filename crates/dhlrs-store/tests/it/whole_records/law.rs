@@ -8,7 +8,7 @@ use dhlrs_wire::{ControlRequest, DraftsRequest, Extra, Request, views};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 
-use super::{conflict_rows, removed, restart_from_image, save, settle, text_of, write};
+use super::{conflict_rows, records_in, removed, restart_from_image, save, settle, text_of, write};
 use crate::bench::{Bench, local, path, set};
 use crate::kept_conflicts::{compact, view};
 use crate::mesh::{Mesh, key};
@@ -182,7 +182,10 @@ impl History {
             return;
         };
         let has_text = format!("{edits:?}").contains(&text);
-        let records = format!("{:?}", removed(node));
+        let mut records = conflict_rows(node);
+        // A hidden value goes when a replica that lists it replaces or removes the winner.
+        records.retain(|row| text_of(row, views::KIND) != "replaced");
+        let records = format!("{:?}", records_in(records));
         let tree_before = shown(node);
         if write(node, edits, extras) {
             let after = shown_or_listed(node);

@@ -18,7 +18,7 @@ pub struct Synced {
     /// The peers that lack attached files, each with the number of files that it lacks. Peers may never fetch the
     /// files, so the call does not wait for them. Empty unless the call has waited for attachments.
     pub lacking_attachments: Vec<(NodeName, u64)>,
-    /// A note if this replica has files that no connected peer has.
+    /// A note if this replica has files that no connected peer has, and only radios and browsers are connected.
     pub notes: Vec<Note>,
 }
 
@@ -113,6 +113,8 @@ pub enum SyncErrorKind {
     Drafts,
     /// The control log of a peer has forked from that of this replica. Waiting cannot help.
     Forked,
+    /// The replicas are equal, but no peer takes a file that only this one has.
+    Files,
 }
 
 impl SyncError {

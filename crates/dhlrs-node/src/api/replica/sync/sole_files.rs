@@ -1,110 +1,120 @@
-//! Finds the files that would be lost with this replica.
+//! Copies the files that would be lost with this replica to a peer.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_blob::BlobId;
 use dhlrs_path::Path;
-use dhlrs_wire::{Note, NoteKind, RefusalKind, SEARCH_RECORDS_MAX};
+use dhlrs_wire::{Note, NoteKind, RefusalCause, RefusalKind};
 use futures_util::future::join_all;
-use tokio::time::Instant;
 
-use super::counted;
+use super::outcome::{SyncError, SyncErrorKind, counted};
+use crate::api::attachments::copy::copy_blob;
 use crate::api::attachments::missing::{blob_of, concurrent_files};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
-/// The maximum number of files that are examined at a time, and in all over a link that may be slow.
+/// The maximum number of files that are examined at a time, and in all if no peer can take a copy.
 const FILES_IN_FLIGHT_MAX: usize = 8;
 
 pub(super) struct FileCheck<'a> {
     pub(super) store: &'a StoreHandle,
-    pub(super) peers: Vec<StoreHandle>,
-    /// The limit of each request, and the time after which no further files are examined.
+    /// The peers behind fast links.
+    pub(super) near: Vec<StoreHandle>,
+    /// The peers behind radios, and all peers if the caller's own route may be slow.
+    pub(super) far: Vec<StoreHandle>,
+    /// The limit of each request.
     pub(super) timeout: Duration,
-    pub(super) may_be_slow: bool,
 }
 
 impl FileCheck<'_> {
-    pub(super) async fn note(&self) -> Option<Note> {
+    /// Returns a note if only radios and browsers could have taken a file that no peer has.
+    pub(super) async fn deliver(&self) -> Result<Option<Note>, SyncError> {
         let (files, mut is_complete) = match self.files().await {
             // The caller may not read the files.
-            Err(error) if error.refusal() == Some(RefusalKind::Denied) => return None,
-            listed => listed.unwrap_or_default(),
+            Err(error) if error.refusal() == Some(RefusalKind::Denied) => return Ok(None),
+            Err(_) if self.near.is_empty() => (Vec::new(), false),
+            listed => listed?,
         };
-        let began = Instant::now();
+        let node = self.store.address().node();
         let mut sole = Vec::new();
         for some in files.chunks(FILES_IN_FLIGHT_MAX) {
-            if began.elapsed() > self.timeout {
-                is_complete = false;
-                break;
-            }
-            let checks = Vec::from_iter(some.iter().map(|(_, blob)| self.is_sole(*blob)));
-            for (is_sole, (path, _)) in join_all(checks).await.into_iter().zip(some) {
-                is_complete &= is_sole.is_ok();
-                sole.extend(is_sole.unwrap_or(false).then_some(path));
+            let copies = Vec::from_iter(some.iter().map(|(blob, _)| self.secure(*blob)));
+            for (is_safe, (_, path)) in join_all(copies).await.into_iter().zip(some) {
+                match is_safe {
+                    Ok(is_safe) => sole.extend((!is_safe).then_some(path)),
+                    Err(_) if self.near.is_empty() => is_complete = false,
+                    Err(cause) => {
+                        let message = format!(
+                            "the file `{path}` is only at {node}, and no peer takes it: {cause}"
+                        );
+                        return Err(SyncError::new(SyncErrorKind::Files, message));
+                    }
+                }
             }
         }
-        let node = self.store.address().node();
         let Some(path) = sole.first() else {
             let message =
                 format!("{node} may have files that no peer has: not all could be checked");
-            return (!is_complete)
-                .then(|| Note::new(NoteKind::FilesOnlyHere, &Path::ROOT, message));
+            return Ok(
+                (!is_complete).then(|| Note::new(NoteKind::FilesOnlyHere, &Path::ROOT, message))
+            );
         };
         let least = if is_complete { "" } else { "at least " };
         let count = counted(sole.len() as u64, "file");
         let message =
             format!("{node} has {least}{count} that no connected peer has, such as `{path}`");
-        Some(Note::new(NoteKind::FilesOnlyHere, path, message))
+        Ok(Some(Note::new(NoteKind::FilesOnlyHere, path, message)))
     }
 
-    /// Returns the files, and whether these are all. The last ones of the tree come first, because they are usually new.
-    async fn files(&self) -> Result<(Vec<(Path<'static>, BlobId)>, bool), Error> {
-        let limit = if self.may_be_slow {
-            FILES_IN_FLIGHT_MAX
-        } else {
-            SEARCH_RECORDS_MAX
-        };
+    /// Returns the files, and whether these are all. By radio, these are the last of the tree, which are usually new.
+    async fn files(&self) -> Result<(Vec<(BlobId, Path<'static>)>, bool), Error> {
         let search = self.store.search("**").filter(r#"field("?blob") != null"#);
-        let hits = search
-            .shallow()
-            .descending()
-            .limit(limit)
-            .timeout(self.timeout)
-            .ask()
-            .await?;
-        let mut files = Vec::from_iter(
-            hits.records
-                .into_iter()
-                .filter_map(|hit| Some((hit.path, blob_of(&hit.row.attributes)?))),
-        );
-        if !self.may_be_slow && !files.is_empty() {
-            let mut concurrent = concurrent_files(self.store, Path::ROOT, self.timeout).await?;
-            for shown in &files {
-                concurrent.remove(shown);
+        let search = search.shallow().descending().timeout(self.timeout);
+        let mut files = BTreeMap::new();
+        let mut is_complete = true;
+        if self.near.is_empty() {
+            let hits = search.limit(FILES_IN_FLIGHT_MAX).ask().await?;
+            is_complete = !hits.more;
+            files.extend(
+                hits.records
+                    .into_iter()
+                    .filter_map(|hit| Some((blob_of(&hit.row.attributes)?, hit.path))),
+            );
+        } else {
+            let mut hits = search.all();
+            while let Some(hit) = hits.next().await? {
+                files.extend(blob_of(&hit.row.attributes).map(|blob| (blob, hit.path)));
             }
-            files.extend(concurrent);
+            if !files.is_empty() {
+                let concurrent = concurrent_files(self.store, Path::ROOT, self.timeout).await?;
+                files.extend(concurrent.into_iter().map(|(path, blob)| (blob, path)));
+            }
         }
-        Ok((files, !hits.more))
+        Ok((Vec::from_iter(files), is_complete))
     }
 
-    async fn is_sole(&self, blob: BlobId) -> Result<bool, Error> {
-        if !self
-            .store
-            .has_attachment(blob)
-            .timeout(self.timeout)
-            .await?
-        {
-            return Ok(false);
+    /// Copies a file to a peer, unless one has it or this replica lacks it. Returns whether the replica can go without loss.
+    async fn secure(&self, blob: BlobId) -> Result<bool, Error> {
+        let has = |store: &StoreHandle| store.has_attachment(blob).timeout(self.timeout);
+        if !has(self.store).await? {
+            return Ok(true);
         }
-        let mut is_sole = Ok(true);
-        for peer in &self.peers {
-            match peer.has_attachment(blob).timeout(self.timeout).await {
-                Ok(true) => return Ok(false),
+        let mut outcome = Ok(false);
+        for peer in self.near.iter().chain(&self.far) {
+            match has(peer).await {
+                Ok(true) => return Ok(true),
                 Ok(false) => {}
-                Err(error) => is_sole = Err(error),
+                Err(error) => outcome = Err(error),
             }
         }
-        is_sole
+        for peer in &self.near {
+            match copy_blob(self.store, peer, blob).await {
+                Ok(()) => return Ok(true),
+                Err(error) if error.refusal_cause() == Some(RefusalCause::BrowserReplica) => {}
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
     }
 }

@@ -22,6 +22,8 @@ const NODES_AN_EVENT: u64 = 4;
 /// The maximum number of feeds that a compaction point lists, so that it fits into one topic record. The next
 /// compaction point lists the remaining feeds.
 const LISTED_FEEDS_MAX: usize = 6_000;
+/// The default time in ms after which an absent browser is evicted: 30 days. A browser that loses its data tells nobody.
+const BROWSER_ABSENCE_MS_MAX: u64 = 30 * 86_400_000;
 
 impl Replica {
     /// Returns the feeds, the control log and the root-key node's configuration. `None`: this process may not append to
@@ -166,7 +168,12 @@ impl Replica {
     /// awaited feeds still have time to acknowledge the last compaction point.
     pub(crate) fn eviction(&self, now: Time, waits_for: &[FeedId]) -> Option<ControlRecord> {
         let (_, log, keeper) = self.governed()?;
-        let most_ms = keeper.evict_after_ms?;
+        let most_ms = |feed: &FeedId| {
+            let is_browser = self.facts.browsers.contains(&feed.author);
+            keeper
+                .evict_after_ms
+                .or(is_browser.then_some(BROWSER_ABSENCE_MS_MAX))
+        };
         let mark = self.reducer.awaited_mark().unwrap_or(0);
         // A feed that was opened after the compaction point has had less time to acknowledge it.
         let waited_ms = |feed: &FeedId| {
@@ -175,7 +182,7 @@ impl Replica {
             since.map_or(0, |claim| now.wall_ms.saturating_sub(claim.wall_ms))
         };
         let mut others = waits_for.iter().filter(|feed| feed.author != self.key());
-        let absent = others.find(|feed| waited_ms(feed) >= most_ms)?;
+        let absent = others.find(|feed| most_ms(feed).is_some_and(|ms| waited_ms(feed) >= ms))?;
         Some(self.close(absent, None, CloseReason::Evicted))
     }
 }

@@ -13,6 +13,7 @@ use dhlrs_wire::{
 };
 
 use crate::durable::record::Merged;
+use crate::durable::replica::LocalFact;
 use crate::kinds::replicated::control::membership::{Standing, newest_grant};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
@@ -62,6 +63,12 @@ impl Replicated {
             }
             ControlRequest::Revoke { author } => self.revoke(cx, now, author, out)?,
             ControlRequest::Evict { author } => self.evict(cx, now, author, out)?,
+            ControlRequest::Browser { author }
+                if !self.replica.facts.browsers.contains(&author) =>
+            {
+                self.replica.log_fact(cx.state, LocalFact::Browser(author));
+            }
+            ControlRequest::Browser { .. } => {}
             ControlRequest::Adopt { number, id } => self.adopt(cx, now, number, id, out)?,
         }
         Ok(Reply::Done)

@@ -4,6 +4,7 @@ use dhlrs_bag::{Bytes, Tree, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, Event, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::Path;
+use dhlrs_reducer::Reducer;
 use dhlrs_wire::{EVENT_PATH_BYTES_MAX, EventAction, EventRow, EventVerdict};
 
 /// Returns a row for each of the event's [parts](TreeOp::parts) that is wanted, with the current path of its bag node.
@@ -47,6 +48,9 @@ pub(crate) fn event_rows<'a>(
 fn of_tree(bag: &Tree, op: &TreeOp) -> (EventAction, Option<Value>) {
     match op {
         TreeOp::Create { .. } | TreeOp::Record { .. } => (EventAction::Create, None),
+        TreeOp::Write { node, value, .. } if let Some(words) = words_of_edit(node, value) => {
+            (EventAction::Set, Some(words.into()))
+        }
         TreeOp::Write { cell, value, .. } => {
             let action = match cell {
                 Cell::Scalar => EventAction::Set,
@@ -66,6 +70,12 @@ fn of_tree(bag: &Tree, op: &TreeOp) -> (EventAction, Option<Value>) {
         TreeOp::Remove { .. } => (EventAction::Remove, None),
         TreeOp::Clear { .. } => (EventAction::Clear, None),
     }
+}
+
+/// Returns the words that a write inserts into a merged text. `None`: it writes no share of a text.
+fn words_of_edit(node: &HomePath, value: &Value) -> Option<String> {
+    Reducer::as_share(node).filter(|(label, _)| label.is_text())?;
+    dhlrs_policy::inserted_text(value)
 }
 
 /// Returns the path of a bag node. If the node is not visible, this is the path of its nearest visible ancestor,

@@ -1,0 +1,57 @@
+//! The facts that a replica logs for itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{NodeId, Value};
+use dhlrs_clock::Stamp;
+use dhlrs_identity::PublicKey;
+
+use crate::durable::record::Record;
+use crate::durable::replica::LocalFact;
+use crate::kinds::replicated::replica::Replica;
+use crate::state::State;
+
+#[derive(Debug, Default)]
+pub(crate) struct LocalFacts {
+    /// Whether the replica has ever had all events of a peer. `None`: it has had content since before it had a peer to
+    /// connect to, or since an earlier release.
+    pub(crate) has_caught_up: Option<bool>,
+    /// The last time at which a caller has repeated the value of a bag node without an event, and that value.
+    pub(crate) repeats: BTreeMap<NodeId, (Stamp, Value)>,
+    pub(crate) browsers: BTreeSet<PublicKey>,
+}
+
+impl LocalFacts {
+    pub(crate) fn to_vec(&self) -> Vec<LocalFact> {
+        let repeats = self
+            .repeats
+            .iter()
+            .map(|(node, (stamp, value))| LocalFact::Repeated {
+                node: *node,
+                stamp: *stamp,
+                value: value.clone(),
+            });
+        let browsers = self.browsers.iter().copied().map(LocalFact::Browser);
+        let caught_up = self.has_caught_up.map(LocalFact::CaughtUp);
+        Vec::from_iter(repeats.chain(browsers).chain(caught_up))
+    }
+}
+
+impl Replica {
+    pub(crate) fn log_fact(&mut self, state: &mut State, fact: LocalFact) {
+        state.log(&Record::Fact(fact.clone()));
+        self.take_fact(fact);
+    }
+
+    pub(crate) fn take_fact(&mut self, fact: LocalFact) {
+        match fact {
+            LocalFact::CaughtUp(has) => self.facts.has_caught_up = Some(has),
+            LocalFact::Repeated { node, stamp, value } => {
+                // A later write of this replica must rank after the repetition, whatever the clock says then.
+                self.clock.raise(stamp);
+                self.facts.repeats.insert(node, (stamp, value));
+            }
+            LocalFact::Browser(author) => _ = self.facts.browsers.insert(author),
+        }
+    }
+}
