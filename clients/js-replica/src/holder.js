@@ -18,6 +18,8 @@ const LINK_BACKOFF = { firstMs: 250, msMax: 15_000 };
 const RESTART_MS = 10_000;
 /** The pause before the server is asked again for the stores and their grants. */
 const WELCOME_MS = 60_000;
+/** The time for which `destroy` waits until the server has ended the feeds of the key. */
+const LEAVE_MS_MAX = 3_000;
 
 export class Holder {
   #database;
@@ -58,6 +60,9 @@ export class Holder {
     if (call.op === "deleteOldCopies" && !isOld) return this.#change(() => this.#deleteOldCopies(call.store, call.force));
     if (call.op === "destroy" && !isOld) return this.#change(() => this.#destroy(call.force));
     if (call.op === "dropStore" && !isOld) return this.#change(() => this.#dropStore(call.store, call.force));
+    if (Object(call).condition === "missing" && this.#membership?.withholdsIncomplete && this.#isIncomplete(call.store)) {
+      throw new DhlrsError("unavailable", "the first sync is incomplete, so the replica cannot tell whether a path is missing");
+    }
     const isIncomplete = call.op === "open" && (await this.#open(call.store, join, url));
     // After a failure of the database, reads go on without a start.
     for (let mayStart = call.key !== undefined; !this.#isClosed; mayStart = true) {
@@ -94,7 +99,7 @@ export class Holder {
       else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
       if (!this.#membership) throw notJoined();
       if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation does not include the store ${store}; it includes: ${names().join(", ")}`);
-      return this.#isIncomplete(store);
+      return this.#isIncomplete(store) && (this.#membership.withholdsIncomplete || this.#isEmpty(store));
     });
   }
 
@@ -144,6 +149,11 @@ export class Holder {
   async #destroy(force) {
     if (this.#needsStart) await this.#start();
     if (!force) await this.#refuseUnsent(this.#membership?.stores ?? [], "wait for `sync()`, or give them up with `destroy({ force: true })`");
+    // Otherwise the server compacts nothing until it evicts the key.
+    if (this.#isConnected) {
+      const late = new Promise((resolve) => setTimeout(resolve, LEAVE_MS_MAX));
+      await Promise.race([this.#runner?.call({ op: "leave" }).catch(() => {}), late]);
+    }
     this.#stop();
     await this.#database.destroy();
     this.#problems.clear();
@@ -232,6 +242,12 @@ export class Holder {
   #knownCutOff(store) {
     const { cutOff, shutOut, hasOtherBase } = this.#membership ?? {};
     return cutOff?.[store] ?? (hasOtherBase ? "other_base" : shutOut ? "denied" : null);
+  }
+
+  /** @param {string} store */
+  async #isEmpty(store) {
+    const answer = await this.#runner?.call({ op: "status", store });
+    return !answer || JSON.parse(answer.text).events.received === 0;
   }
 
   /** @param {string} store */

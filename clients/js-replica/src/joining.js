@@ -10,9 +10,9 @@ import { Runner } from "./runner.js";
 
 /**
  * `incomplete` names the stores that have not been in sync since the replica has joined or got them. `redeemed` has the earlier
- * invitations.
+ * invitations. Without `withholdsIncomplete`, a page of 0.1 may have written to an incomplete store, which therefore opens.
  *
- * @typedef {Settings & Obstacles & { url: string, invitation: string, redeemed?: string[], shutOut?: boolean, incomplete?: string[] }} Membership
+ * @typedef {Settings & Obstacles & { url: string, invitation: string, redeemed?: string[], shutOut?: boolean, incomplete?: string[], withholdsIncomplete?: boolean }} Membership
  */
 /**
  * @typedef {object} Obstacles The findings of the last contact.
@@ -49,7 +49,7 @@ export async function join(database, earlier, invitation, url) {
   const incomplete = welcome.stores.map(({ name }) => name);
   const kept = (earlier?.stores ?? []).map((store) => ({ ...store, seed: store.seed ?? oldSeed, uncompared: store.uncompared ?? [] }));
   const redeemed = earlier && [...(earlier.redeemed ?? []), earlier.invitation];
-  return { seed, base, url, invitation, redeemed, name: welcome.name, stores: storesAfter({ seed, stores: kept }, welcome), incomplete };
+  return { seed, base, url, invitation, redeemed, name: welcome.name, stores: storesAfter({ seed, stores: kept }, welcome), incomplete, withholdsIncomplete: true };
 }
 
 /** @type {(earlier: Membership, welcome: Welcome) => Membership} */
@@ -59,7 +59,8 @@ export function membershipAfter(earlier, welcome) {
   // A store with another root key gets the writes of a replica only after a new invitation, which has left `seed` in the replica.
   const stores = welcome.stores.map((store) =>
     earlier.stores.find(({ name, root, seed }) => name === store.name && root !== store.root && !(root && seed)) ?? store);
-  return { ...earlier, stores: storesAfter(earlier, { ...welcome, stores }), incomplete };
+  const withholdsIncomplete = earlier.withholdsIncomplete || !earlier.incomplete?.length;
+  return { ...earlier, stores: storesAfter(earlier, { ...welcome, stores }), incomplete, withholdsIncomplete };
 }
 
 /**

@@ -7,14 +7,14 @@ import { linkOf } from "./holder.js";
 import { Replica } from "./replica.js";
 import { Tabs } from "./tabs.js";
 
-/** The time for which each caller waits for the initial sync of its store, and for its grant. */
-const FIRST_SYNC_MS_MAX = 30_000;
+/** @typedef {{ connected: boolean, received: number, remaining: number }} Progress The numbers count events. */
 
 /** @type {Promise<unknown> | undefined} */
 let loading;
 
 /**
- * Opens this browser's replica of a store. Only joining needs the network.
+ * Opens this browser's replica of a store. It waits until the first sync of the store is complete, also after a reload. Only
+ * joining and that sync need the network.
  *
  * @param {object} options
  * @param {string} options.store
@@ -25,9 +25,11 @@ let loading;
  * @param {string} [options.database] The name in IndexedDB. Each has one key, one server, and all stores of its invitation.
  * @param {string | URL} [options.module] The URL of `engine_bg.wasm`, if a bundler has not placed it.
  * @param {boolean} [options.exactFloats] Reads `3.0` as a `Float`.
+ * @param {(progress: Progress) => void} [options.onProgress] Gets each advance of the first sync.
+ * @param {AbortSignal} [options.signal] Ends the wait. The next call continues the sync.
  * @returns {Promise<Replica>}
  */
-export async function openReplica({ store, join, url, database = "dhlrs", module, exactFloats, ...unknown }) {
+export async function openReplica({ store, join, url, database = "dhlrs", module, exactFloats, onProgress, signal, ...unknown }) {
   for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of openReplica`);
   if (typeof store !== "string") throw new TypeError("openReplica needs the option `store`");
   if (!globalThis.navigator?.locks || !globalThis.indexedDB) {
@@ -40,9 +42,9 @@ export async function openReplica({ store, join, url, database = "dhlrs", module
   const endpoint = new Endpoint(tabs, store, exactFloats ? parseTyped : parseJson);
   const replica = new Replica(endpoint, tabs);
   try {
-    const isIncomplete = JSON.parse((await endpoint.call(call)).text);
+    const isIncomplete = JSON.parse((await endpoint.call(call, { signal })).text);
     void askForPersistence(tabs);
-    if (isIncomplete) await waitForFirstCopy(replica, store);
+    if (isIncomplete) await firstSync(replica, signal, onProgress);
     return replica;
   } catch (error) {
     await tabs.close();
@@ -50,12 +52,19 @@ export async function openReplica({ store, join, url, database = "dhlrs", module
   }
 }
 
-/** @type {(replica: Replica, store: string) => Promise<void>} The status has the cause of a failure. */
-async function waitForFirstCopy(replica, store) {
-  const signal = AbortSignal.timeout(FIRST_SYNC_MS_MAX);
-  await replica.sync({ signal }).catch(() => {
-    if (signal.aborted) console.warn(`dhlrs: the initial sync of ${store} may be incomplete: \`sync()\` waits for the rest`);
-  });
+/** @type {(replica: Replica, signal?: AbortSignal, onProgress?: (progress: Progress) => void) => Promise<void>} */
+async function firstSync(replica, signal, onProgress) {
+  const ended = new AbortController();
+  const report = async () => {
+    for await (const { connected, events } of replica.live(() => replica.status(), ended)) onProgress?.({ connected, ...events });
+  };
+  // Waiting cannot end these, and the page needs the replica to export, decide or sign out. Its status has the cause.
+  const synced = replica.sync({ signal }).catch((error) => (["drafts_waiting", "denied", "cut_off"].includes(error?.kind) ? undefined : Promise.reject(error)));
+  try {
+    await Promise.all([synced.finally(() => ended.abort()), onProgress && report()]);
+  } finally {
+    ended.abort();
+  }
 }
 
 /** @param {string | URL} [module] */

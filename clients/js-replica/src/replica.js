@@ -31,6 +31,8 @@ import { exportOf } from "./export.js";
  * @property {boolean} persistent `false`: the browser may delete the replica when it lacks space.
  * @property {{ changes: number, attachments: number }} unsent The local writes and attachments that the server lacks.
  * @property {number} drafts The writes that have lost their effect, and wait for a decision.
+ * @property {number | null} conflicts The open conflicts. `null`: the store cannot be read.
+ * @property {{ received: number, remaining: number }} events The events that are here, and those that only the server has reported.
  * @property {import("./cut-off.js").Problem[]} problems
  */
 
@@ -43,6 +45,9 @@ import { exportOf } from "./export.js";
  */
 
 /** @typedef {{ hash: string, size: number, name?: string | null, type?: string | null }} FileDescription A `$file`, or the `file` of a conflict. */
+
+/** The pause before the server is asked again for its state. */
+const REACH_PAUSE_MS = 250;
 
 /** This browser's replica of a store. `openReplica` returns it. */
 export class Replica extends DocumentStore {
@@ -75,7 +80,8 @@ export class Replica extends DocumentStore {
   }
 
   /**
-   * Waits until this replica and the server have the same changes, and the server has all local attachments. It fails with
+   * Waits until this replica and the server have the same changes, and the server has all local attachments. A read then
+   * sees each write that the server had acknowledged before the call. It fails with
    * `denied` if the replica is shut out or has lost this store, with `cut_off` if it is cut off in another way, and with
    * `drafts_waiting` if drafts still have to be applied or dropped.
    *
@@ -87,6 +93,7 @@ export class Replica extends DocumentStore {
       if (shutOut) throw new DhlrsError("denied", "the server refuses this replica's key: ask an admin for a new invitation");
       if (cutOff) throw new DhlrsError(cutOff === "withdrawn" ? "denied" : "cut_off", problems[0].message, { hint: problems[0].remedy });
       if (!inSync || unsent.changes + unsent.attachments > 0) continue;
+      if (!(await this.#hasReachedServer(signal))) continue;
       if (drafts === 0) return;
       throw new DhlrsError("drafts_waiting", `the server has not received writes that are kept as drafts: ${drafts}`, { hint: "apply or drop them" });
     }
@@ -254,7 +261,7 @@ export class Replica extends DocumentStore {
 
   /**
    * Deletes the replica from this browser, with its key and all stores of its `database`, and closes it. It fails with `unsent` while
-   * the server lacks a change, an attachment or a draft of one of them.
+   * the server lacks a change, an attachment or a draft of one of them. If the server is connected, it stops waiting for this replica.
    *
    * @param {{ force?: boolean }} [options] With `force`, unsent writes are lost.
    */
@@ -276,6 +283,19 @@ export class Replica extends DocumentStore {
     await this.#endpoint.written();
     await this.#ask({ op: "dropStore", force: force === true, key: crypto.randomUUID() });
     await this.#tabs.close();
+  }
+
+  /** @type {(signal?: AbortSignal) => Promise<boolean>} `false`: the status has changed, and has the cause. */
+  async #hasReachedServer(signal) {
+    for (;;) {
+      const kind = await this.#endpoint.call({ op: "reachServer" }, { signal }).then(() => null, (error) => {
+        if (!["timeout", "unavailable", "overloaded", "no_route", "denied", "no_store"].includes(error?.kind)) throw error;
+        return error.kind;
+      });
+      if (!kind) return true;
+      if (!(await this.status()).inSync) return false;
+      await new Promise((resolve) => setTimeout(resolve, REACH_PAUSE_MS));
+    }
   }
 
   /** @type {<T>(target: Target, signal: AbortSignal | undefined, work: () => Promise<T>) => Promise<T>} */

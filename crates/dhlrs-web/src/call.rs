@@ -87,6 +87,12 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
     if call.op == "welcome" {
         return welcome(shared, content.as_chunks().0).await;
     }
+    if call.op == "leave" {
+        shared
+            .ask_base(None, Request::Admin(Box::new(AdminRequest::Leave)))
+            .await?;
+        return Ok(Instruction::answer("null".to_owned()));
+    }
     let address = shared.with(|process| {
         Some(
             process
@@ -119,6 +125,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "history" => reader.history().await,
         "conflicts" => reader.conflicts().await,
         "token" => reader.token().await,
+        "reachServer" => reader.reach_server().await,
         "drafts" => reader.drafts().await,
         "set" => writer.set().await,
         "patch" => writer.patch().await,
@@ -138,7 +145,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "settleFile" => attachments::settle_file(writer).await,
         "content" => attachments::content(store, &call.name).await,
         "freeSpace" => attachments::free_space(store).await,
-        "status" => status::status(store),
+        "status" => status::status(store).await,
         "unsent" => status::unsent(store),
         "unsentRecords" => unsent::records(store, &call.path.parse()?, call.whole),
         "return" => rejoin::finish(store).await,
@@ -155,7 +162,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
 async fn welcome(shared: &Shared, seeds: &[[u8; 32]]) -> Result<Instruction> {
     let key = shared.with(|process| process.engine.keys().signer.public_key());
     let request = match *seeds {
-        [] => AdminRequest::Welcome,
+        [] => AdminRequest::WelcomeBrowser,
         [seed] => AdminRequest::enrol(&signer(seed), &key),
         [seed, old, ..] => AdminRequest::enrol_again(&signer(seed), &signer(old), &key),
     };

@@ -232,15 +232,31 @@ impl Reader<'_> {
         Ok(Instruction::answer(list(listing.rows)).with_key(cut_time))
     }
 
+    /// Waits until the replica has all writes that the server had acknowledged at the call.
+    pub(crate) async fn reach_server(self) -> Result<Instruction> {
+        let read = Read {
+            tree: ReadTree::Reduced(Name::new(views::TOKEN)?),
+            ..read_of(&Path::ROOT, 1)
+        };
+        let store = Some(self.store.name().clone());
+        let Reply::Page(page) = self
+            .store
+            .shared
+            .ask_base(store, Request::Read(Box::new(read)))
+            .await?
+        else {
+            return Err(Failure::unexpected());
+        };
+        self.reach(&token_in(&page.rows)?).await?;
+        Ok(Instruction::answer("null".to_owned()))
+    }
+
     pub(crate) async fn token(self) -> Result<Instruction> {
         let rows = self
             .store
             .view(views::TOKEN, &Path::ROOT, Attributes::new())
             .await?;
-        let token = rows
-            .first()
-            .and_then(|row| Token::from_bytes(row.value.as_ref()?.as_bytes()?).ok())
-            .ok_or_else(Failure::unexpected)?;
+        let token = token_in(&rows)?;
         Ok(Instruction::answer(
             json!({ "token": token.to_string() }).to_string(),
         ))
@@ -375,4 +391,11 @@ fn missing(path: &Path<'_>) -> Failure {
 
 fn list(items: impl IntoIterator<Item = String>) -> String {
     format!("[{}]", Vec::from_iter(items).join(","))
+}
+
+fn token_in(rows: &[ReadRow]) -> Result<Token> {
+    let bytes = rows.last().and_then(|row| row.value.as_ref()?.as_bytes());
+    bytes
+        .and_then(|bytes| Token::from_bytes(bytes).ok())
+        .ok_or_else(Failure::unexpected)
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use dhlrs_bag::Attributes;
 use dhlrs_document::blob_of;
 use dhlrs_json::hex;
+use dhlrs_path::Path;
 use dhlrs_store::{CutOff, Store};
-use dhlrs_wire::{Problem, ProblemKind};
+use dhlrs_wire::{Problem, ProblemKind, views};
 use serde_json::json;
 
 use crate::failure::{Failure, Result};
@@ -18,7 +20,13 @@ use crate::process::Process;
 const CONFIRM_MS_MIN: u64 = 200;
 
 /// Returns the status of the replica. Costs O(unsent events).
-pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
+pub(crate) async fn status(handle: &Handle) -> Result<Instruction> {
+    let counted = handle
+        .view(views::CONFLICT_COUNT, &Path::ROOT, Attributes::new())
+        .await;
+    let conflicts = counted
+        .ok()
+        .and_then(|rows| rows.first()?.value.as_ref()?.as_int());
     let (confirmed, attachments, upload_failure) = handle.with_kept(|kept| {
         (
             kept.confirmed.clone(),
@@ -47,6 +55,10 @@ pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
             .unsent_events(&confirmed)
             .filter(|event| event.following == 0)
             .count();
+        let totals = store.replica_totals();
+        let received = totals.as_ref().map_or(0, |own| own.events);
+        let peers = totals.iter().flat_map(|own| &own.peers);
+        let remaining = peers.map(|peer| peer.ahead).max().unwrap_or(0);
         json!({
          "key": key.to_string(),
          "inSync": store.is_in_sync(),
@@ -54,6 +66,8 @@ pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
          "writable": store.accepts_writes(),
          "unsent": { "changes": changes, "attachments": attachments },
          "drafts": store.own_draft_events().filter(|event| event.following == 0).count(),
+         "conflicts": conflicts,
+         "events": { "received": received, "remaining": remaining },
          "problems": Vec::from_iter(failures.chain(shown.map(problem_value))),
         })
     })

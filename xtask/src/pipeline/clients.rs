@@ -56,6 +56,7 @@ const REPLICAS: Page = Page {
         ("app.test.js", "two phones work offline"),
         ("law.test.js", ""),
         ("released.test.js", ""),
+        ("texts.test.js", "two browsers edit one note"),
     ],
 };
 
@@ -115,10 +116,7 @@ pub(super) fn clients(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError>
 
 /// Lets all clients share one lock. The long form has 24 faults.
 pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
-    let mut variables = vec![(
-        "DHLRS_PYTHON",
-        install::python(run.workspace, "holders", HTTPX)?,
-    )];
+    let mut variables = vec![python_variable(run, "holders")?];
     variables.extend(setup::faketime_library().map(|library| ("DHLRS_FAKETIME", library)));
     let jobs = run
         .built()?
@@ -161,7 +159,12 @@ pub(super) fn pages(run: &Run<'_>) -> Result<Tally, XtaskError> {
 
 /// Drives the field application in Chromium, and opens the browser data of releases.
 pub(super) fn browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let jobs = page_tests(run, &REPLICAS, Extent::Short, &[])?;
+    let jobs = page_tests(
+        run,
+        &REPLICAS,
+        Extent::Short,
+        &[python_variable(run, "browser")?],
+    )?;
     Ok(runner::run(run, jobs, 1))
 }
 
@@ -197,7 +200,17 @@ pub(super) fn contract(run: &Run<'_>) -> Result<Tally, XtaskError> {
 
 fn replica_tests(run: &Run<'_>) -> Result<Vec<Job>, XtaskError> {
     let vite = install::node(run.workspace, "vite", &[VITE])?.join("vite");
-    page_tests(run, &REPLICAS, Extent::All, &[("DHLRS_VITE", vite)])
+    page_tests(
+        run,
+        &REPLICAS,
+        Extent::All,
+        &[("DHLRS_VITE", vite), python_variable(run, "browser")?],
+    )
+}
+
+/// An interpreter with the libraries of the Python client. Lanes run at once, so each names an environment of its own.
+fn python_variable(run: &Run<'_>, name: &str) -> Result<(&'static str, PathBuf), XtaskError> {
+    Ok(("DHLRS_PYTHON", install::python(run.workspace, name, HTTPX)?))
 }
 
 /// Like [`node_tests`], for tests that drive a browser.

@@ -96,7 +96,8 @@ fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut tsc = Command::new(modules.join(".bin/tsc"));
     tsc.args(["--noEmit", "--strict", "--allowJs", "--checkJs"]);
     tsc.args(["--target", "es2022", "--module", "nodenext"]);
-    tsc.args(["--types", "node", "--typeRoots"]).arg(modules.join("@types"));
+    tsc.args(["--types", "node", "--typeRoots"])
+        .arg(modules.join("@types"));
     let mut tally = lint_and_check(run, &files, ("eslint", eslint), ("tsc", tsc))?;
     let path = env::var_os("PATH").unwrap_or_default();
     let path = env::join_paths(

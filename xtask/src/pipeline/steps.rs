@@ -77,7 +77,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("board", Lane::Processes, "two users edit a board through a restart, and a third sees none of it",
         |run| clients::board(run, Extent::Short)).after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
     Step::new("browser", Lane::Processes, "two phones in Chromium work offline and converge, and data of releases opens", clients::browser)
-        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
+        .after(&[BUILD, "web"]).needs(&[NODE, PYTHON, CHROMIUM]),
     Step::new("holders", Lane::Brokers, "four languages count under one lock, while members with wrong clocks freeze and die",
         |run| clients::holders(run, false)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
@@ -116,9 +116,9 @@ pub(super) const STEPS: &[Step] = &[
         topics::in_production)
         .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).with_kafka().long(),
     Step::new("phones", Lane::Processes, "all tests of copies in Chromium pass, with 20 kills and 200 loads", clients::phones)
-        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
+        .after(&[BUILD, "web"]).needs(&[NODE, PYTHON, CHROMIUM]).long(),
     Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
-        .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
+        .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, PYTHON, FIREFOX, NAMESPACES]).long(),
     Step::new("long-holders", Lane::Processes, "four languages count under one lock, through 24 faults",
         |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),
     Step::new("contended", Lane::Processes, "the tests of the clients pass, with 1,600 contended updates", |run| clients::clients(run, true))
@@ -232,6 +232,7 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "files",
         "yaml",
         "toml",
+        "text",
     ];
     features.into_iter().map(alone).sum()
 }
