@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::{Attributes, Branch, Content, Label, Row, Value, marks};
+use dhlrs_bag::{Attributes, Branch, Content, Label, NodeId, Row, Value, marks};
 use dhlrs_feed::Cell;
 use dhlrs_policy::{Policies, Shares};
 
@@ -23,6 +23,8 @@ pub(super) struct Rebuilder<'a> {
     shown: BTreeMap<Rank, Value>,
     /// The values of the edits that have lost to another edit, or that children hide.
     losers: BTreeMap<Rank, Value>,
+    /// The edited fields of hidden values. The fields of a new record share one rank.
+    losing_fields: BTreeMap<(Rank, NodeId), Value>,
     losing_files: Vec<Attributes>,
 }
 
@@ -38,6 +40,7 @@ impl<'a> Rebuilder<'a> {
             edits,
             shown: BTreeMap::new(),
             losers: BTreeMap::new(),
+            losing_fields: BTreeMap::new(),
             losing_files: Vec::new(),
         }
     }
@@ -56,7 +59,7 @@ impl<'a> Rebuilder<'a> {
             .into(),
         };
         let Removal { tree, record, .. } = self.removal;
-        let has_losers = !self.losers.is_empty();
+        let has_losers = !self.losers.is_empty() || !self.losing_fields.is_empty();
         let mut values = self.losers;
         values.extend(self.removal.rank().map(|rank| (rank, Value::Null)));
         for author in editors.keys() {
@@ -73,6 +76,10 @@ impl<'a> Rebuilder<'a> {
                     .or_insert(value.cloned().unwrap_or_default());
             }
         }
+        let fields = self.losing_fields.into_iter();
+        let mut values = Vec::from_iter(values);
+        values.extend(fields.map(|((rank, _), value)| (rank, value)));
+        values.sort_by_key(|(rank, _)| *rank);
         let mut around = tree
             .way_up(record.home.id())
             .skip(1)
@@ -80,7 +87,7 @@ impl<'a> Rebuilder<'a> {
         Some(Overruled {
             home: record.home.clone(),
             editors,
-            values: values.into_iter().collect(),
+            values,
             record: RemovedRecord {
                 content,
                 attributes: top.attributes,
@@ -168,11 +175,13 @@ impl<'a> Rebuilder<'a> {
         let mut open = Vec::from_iter(tree.nodes.children(hidden));
         while let Some(node) = open.pop() {
             open.extend(tree.nodes.children(node));
-            let writes = node.cells.get(&Cell::Scalar).iter();
-            let edits =
-                writes.filter(|(rank, value)| self.edits.contains(rank) && !value.is_null());
-            self.losers
-                .extend(edits.filter(|_| share_label(&node.home).is_none()).cloned());
+            let is_share = share_label(&node.home).is_some();
+            for (rank, value) in node.cells.get(&Cell::Scalar).iter() {
+                if self.edits.contains(rank) && !value.is_null() && !is_share {
+                    self.losing_fields
+                        .insert((*rank, node.home.id()), value.clone());
+                }
+            }
         }
     }
 

@@ -245,6 +245,11 @@ fn a_half_record_keeps_the_time_of_its_removal_across_a_restart() {
 }
 
 #[test]
+fn the_fields_of_a_losing_record_are_listed_alike_across_a_restart() {
+    run_with_records(705);
+}
+
+#[test]
 fn a_revived_record_keeps_its_overruled_edit_across_a_restart() {
     run(310, false, |reducer| reducer);
 }
