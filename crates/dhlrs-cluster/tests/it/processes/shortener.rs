@@ -52,16 +52,14 @@ fn request(address: &str, line: &str, body: &str) -> Option<(String, String)> {
 
 fn survives_kills(links_between: usize) {
     let tests = std::env::current_exe().unwrap();
-    let program = tests
+    let mut places = tests
         .ancestors()
-        .nth(2)
-        .unwrap()
-        .join("examples/url_shortener");
-    if !program.exists() {
+        .map(|folder| folder.join("examples/url_shortener"));
+    let Some(program) = places.find(|program| program.is_file()) else {
         return dhlrs_broker_testkit::skip(
             "build the example: cargo build -p dhlrs --features cluster --examples",
         );
-    }
+    };
     let dir = tempfile::tempdir().unwrap();
     let mut processes = [(); 3].map(|()| Shortener::start(&program, dir.path()));
     let addresses = processes
