@@ -6,8 +6,8 @@ mod action;
 #[cfg(feature = "serde")]
 mod encoding;
 mod import;
-#[cfg(feature = "json")]
 mod items;
+#[cfg(feature = "json")]
 mod json;
 mod members;
 #[cfg(feature = "serde")]
