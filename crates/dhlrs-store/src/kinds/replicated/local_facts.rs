@@ -14,7 +14,7 @@ use crate::state::State;
 #[derive(Debug, Default)]
 pub(crate) struct LocalFacts {
     /// Whether the replica has ever had all events of a peer. `None`: it has had content since before it had a peer to
-    /// connect to, or since an earlier release.
+    /// connect to.
     pub(crate) has_caught_up: Option<bool>,
     /// The last time at which a caller has repeated the value of a bag node without an event, and that value.
     pub(crate) repeats: BTreeMap<NodeId, (Stamp, Value)>,
