@@ -8,6 +8,8 @@ use dhlrs_wire::{
 };
 use serde_json::{Value as Json, json};
 
+use crate::replicas::time_text;
+
 /// Returns the status of a node.
 #[must_use]
 pub fn status_value(status: &Status) -> Json {
@@ -103,6 +105,9 @@ fn detailed_store(status: &Status, own: &StoreStatus) -> Json {
     let has_topic = status.topics.iter().any(|topic| topic.store == own.name);
     if own.phase != PartPhase::Starting && (has_topic || !own.forwards.is_empty()) {
         row["backlogs"] = own.backlogs.iter().map(backlog_value).collect();
+    }
+    if let Some(start) = own.history {
+        row["history"] = json!({ "revision": start.revision, "since": time_text(start.wall_ms) });
     }
     if let Some(conflicts) = own.conflicts {
         row["conflicts"] = conflicts.into();

@@ -125,7 +125,10 @@ pub(crate) enum Job {
         ticket: u64,
         image: Box<Image>,
     },
-    Prune,
+    Prune {
+        /// Whether the files move into the recent history.
+        keeps_recent: bool,
+    },
     /// A checkpoint was verified, so older files can be deleted.
     Remove {
         prunable: Prunable,

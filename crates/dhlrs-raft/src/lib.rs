@@ -27,6 +27,7 @@ mod disk;
 mod error;
 mod machine;
 mod member;
+mod migrate;
 mod mutex;
 mod network;
 mod options;

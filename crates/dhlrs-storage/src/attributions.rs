@@ -1,5 +1,5 @@
-//! The directory `attributions` of a store: opaque notes for ranges of a replica's events, or of another store's
-//! revisions. For revisions, the incarnation takes the place of the feed, and the number that of the timestamp.
+//! The directory `attributions` of a store: opaque notes for ranges of a replica's events. For other stores, 0.1 wrote
+//! ranges of revisions, with the incarnation in place of the feed, and the number in place of the timestamp.
 //!
 //! `N.spans` contains the ranges that begin at timestamp N or later. An entry consists of a length (2 bytes), a body,
 //! and a checksum (4 bytes) seeded with the previous checksum. The body contains the last timestamp of a range, its
@@ -22,17 +22,17 @@ use std::io;
 use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 
+use crate::blobs::files;
+use crate::error::StorageError;
 use crate::file_names::ATTRIBUTIONS;
 use crate::frame::{Fields, checksum};
-use crate::segment::{number, numbered};
+use crate::segment::{number, numbered, remove};
 use crate::vfs::{Vfs, VfsFile};
 
 /// The size at which a file accepts no more entries. A lookup reads whole files.
 const FILE_BYTES: usize = 128 << 10;
 /// The maximum number of files for each author of a replica. At the limit, a new file replaces the oldest.
 const FILES_MAX: usize = 2_048;
-/// Replaces [`FILES_MAX`] for revisions, whose files are deleted with the log.
-const REVISION_FILES_MAX: usize = 65_536;
 const SUFFIX: &str = ".spans";
 const NEEDS_SUFFIX: &str = ".needs";
 /// The checksum before the first entry. It is not 0, so that a run of zeros is not a valid entry.
@@ -53,7 +53,6 @@ pub struct AttributionFiles<V> {
     dir: PathBuf,
     /// The start of the file names. Empty for the writes of this node.
     prefix: String,
-    files_max: usize,
 }
 
 /// The spans of one file.
@@ -95,7 +94,6 @@ impl<V: Vfs> AttributionFiles<V> {
             vfs,
             dir: store_dir.join(ATTRIBUTIONS),
             prefix: String::new(),
-            files_max: FILES_MAX,
         }
     }
 
@@ -110,6 +108,12 @@ impl<V: Vfs> AttributionFiles<V> {
 
     pub fn has_other_authors(&self) -> io::Result<bool> {
         Ok(self.all_firsts()?.keys().any(|prefix| !prefix.is_empty()))
+    }
+
+    /// Deletes all files of all authors.
+    pub fn remove_all(&self) -> Result<(), StorageError> {
+        let paths = files(&self.vfs, &self.dir)?;
+        paths.iter().try_for_each(|path| remove(&self.vfs, path))
     }
 
     pub const fn into_writer(self) -> AttributionWriter<V> {
@@ -194,7 +198,7 @@ impl<V: Vfs> AttributionFiles<V> {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _ => {}
         }
-        self.remove(&firsts[..firsts.len().saturating_sub(self.files_max - 1)])?;
+        self.remove(&firsts[..firsts.len().saturating_sub(FILES_MAX - 1)])?;
         let file = self.vfs.create_private(&self.path(stamp))?;
         Ok(opened(file, stamp, End::START))
     }
@@ -207,11 +211,6 @@ impl<V: Vfs> AttributionFiles<V> {
 }
 
 impl<V: Vfs> AttributionWriter<V> {
-    /// Declares that the spans are ranges of revisions.
-    pub const fn expect_revisions(&mut self) {
-        self.files.files_max = REVISION_FILES_MAX;
-    }
-
     /// Appends spans with one write to each file. If a span's flag is set, the span extends the previous span, with the
     /// same note.
     pub fn append<N: AsRef<[u8]>>(

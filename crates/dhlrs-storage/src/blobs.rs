@@ -22,7 +22,7 @@ pub(crate) use inspection::{blob_bytes, files, inspect_blobs};
 use partial::Partial;
 
 use crate::error::{StorageError, StorageErrorKind};
-use crate::history::retire;
+use crate::history::{HISTORY, retire};
 use crate::log::make_dir;
 use crate::segment::{remove, sync_dir};
 use crate::vfs::{Vfs, VfsFile};
@@ -287,6 +287,7 @@ impl<V: Vfs> Blobs<V> {
             &self.vfs,
             self.dir.parent().unwrap_or(&self.dir),
             &self.path(id),
+            self.vfs.keeps_history().then_some(HISTORY),
             &suffix,
         )?;
         self.outlines.retain(|outline| outline.id() != id);

@@ -1,5 +1,5 @@
 //! Reads a log while it is being written, including the files that pruning has moved into the
-//! directory `history`.
+//! directories `history` and `recent`.
 //!
 //! Moved log files keep their names. A moved blob is renamed to `HASH.MS`, where `MS` is the time of its removal.
 
@@ -7,6 +7,8 @@
     clippy::missing_errors_doc,
     reason = "the type says it for all methods"
 )]
+
+pub(crate) mod recent;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -28,20 +30,25 @@ use crate::segment::{
 use crate::times;
 use crate::vfs::Vfs;
 
+/// The folder of the history that a user has asked for. The default retention deletes nothing in it.
 pub(crate) const HISTORY: &str = "history";
+/// The folder of the history that is kept by default.
+pub(crate) const RECENT: &str = "recent";
+pub(crate) const KEPT_FOLDERS: [&str; 2] = [RECENT, HISTORY];
 
-/// Deletes a file of the store in `dir`, or moves it into the history, with this suffix.
+/// Moves a file of the store in `dir` into a folder, with this suffix. Without a folder, deletes the file.
 pub(crate) fn retire<V: Vfs>(
     vfs: &V,
     dir: &Path,
     file: &Path,
+    folder: Option<&str>,
     suffix: &str,
 ) -> Result<(), StorageError> {
-    if !vfs.keeps_history() {
+    let Some(folder) = folder else {
         return remove(vfs, file);
-    }
+    };
     let (history, mut name) = (
-        dir.join(HISTORY),
+        dir.join(folder),
         file.file_name().unwrap_or_default().to_owned(),
     );
     name.push(suffix);
@@ -66,8 +73,9 @@ impl<V: Vfs> KeptHistory<V> {
 
     /// Whether history is being kept, or an earlier process has left a history.
     pub fn is_kept(&self) -> bool {
-        self.vfs.keeps_history()
-            || files(&self.vfs, &self.dir.join(HISTORY)).is_ok_and(|files| !files.is_empty())
+        let has_files =
+            |folder| files(&self.vfs, &self.dir.join(folder)).is_ok_and(|files| !files.is_empty());
+        self.vfs.keeps_history() || KEPT_FOLDERS.into_iter().any(has_files)
     }
 
     pub fn dir(&self) -> &Path {
@@ -89,7 +97,7 @@ pub struct LogHistory<V> {
     id: [u8; 16],
     /// The oldest segment of the current log. All earlier segments are in the history.
     oldest_present: u64,
-    /// The files of the store's directory and of `history`.
+    /// The files of the store's directory and of its history.
     listing: Listing,
 }
 
@@ -105,15 +113,17 @@ impl<V: Vfs> LogHistory<V> {
             .unwrap_or_default();
         let oldest_present = listing.segments.first().copied().unwrap_or(0);
         // Files only move into the history, so listing the history last misses no file.
-        let kept = unless_missing(list(&vfs, &dir.join(HISTORY)))?;
-        for (all, more) in [
-            (&mut listing.segments, kept.segments),
-            (&mut listing.checkpoints, kept.checkpoints),
-            (&mut listing.times, kept.times),
-        ] {
-            all.extend(more);
-            all.sort_unstable();
-            all.dedup();
+        for folder in KEPT_FOLDERS {
+            let kept = unless_missing(list(&vfs, &dir.join(folder)))?;
+            for (all, more) in [
+                (&mut listing.segments, kept.segments),
+                (&mut listing.checkpoints, kept.checkpoints),
+                (&mut listing.times, kept.times),
+            ] {
+                all.extend(more);
+                all.sort_unstable();
+                all.dedup();
+            }
         }
         Ok(Self {
             vfs,
@@ -193,14 +203,7 @@ impl<V: Vfs> LogHistory<V> {
                     false => break,
                 }
             }
-            let mut reader = self.at_either(|dir| {
-                SegmentReader::open(
-                    &self.vfs,
-                    segment_path(dir, segment.sequence),
-                    seed(&self.id),
-                    segment.first,
-                )
-            })?;
+            let mut reader = self.segment_reader(segment)?;
             while reader.expected() <= end
                 && let Found::Frame(header) = reader.next()?
             {
@@ -218,7 +221,7 @@ impl<V: Vfs> LogHistory<V> {
         Ok(position)
     }
 
-    /// Calls `take` for each batch whose time is known, with that time in ms since 1970.
+    /// Calls `take` for each batch whose time 0.1 has recorded, with that time in ms since 1970.
     pub fn times(&self, mut take: impl FnMut(LogPosition, u64)) -> Result<(), StorageError> {
         self.listing.times.iter().try_for_each(|first| {
             self.at_either(|dir| {
@@ -247,13 +250,19 @@ impl<V: Vfs> LogHistory<V> {
             .collect())
     }
 
-    /// Returns the total size of the files in the directory `history`.
+    /// Returns the total size of the kept files.
     pub fn kept_bytes(&self) -> Result<u64, StorageError> {
-        Ok(self
-            .kept_files()?
-            .iter()
-            .filter_map(|path| self.vfs.len_bytes_of(path).ok())
-            .sum())
+        Ok(self.bytes_of(&self.kept_files()?))
+    }
+
+    /// Whether `history` has files, which only [`trim`](Self::trim) deletes.
+    pub fn has_requested_history(&self) -> Result<bool, StorageError> {
+        Ok(!files(&self.vfs, &self.dir.join(HISTORY))?.is_empty())
+    }
+
+    fn bytes_of<'a>(&self, paths: impl IntoIterator<Item = &'a PathBuf>) -> u64 {
+        let sizes = paths.into_iter().map(|path| self.vfs.len_bytes_of(path));
+        sizes.flatten().sum()
     }
 
     /// Deletes the kept files that are not needed to restore any state since the given time.
@@ -263,14 +272,13 @@ impl<V: Vfs> LogHistory<V> {
         since_ms: u64,
         written_ms: impl Fn(&Path) -> Option<u64>,
     ) -> Result<(), StorageError> {
-        let history = self.dir.join(HISTORY);
         let is_old = |path: &Path| written_ms(path).is_some_and(|ms| ms < since_ms);
         let is_base = |covers: &&u64| {
-            [&self.dir, &history]
-                .iter()
-                .any(|dir| is_old(&checkpoint_path(dir, **covers)))
+            self.checkpoint_ms(**covers, &written_ms)
+                .is_some_and(|ms| ms < since_ms)
                 && self.checkpoint(**covers).is_ok()
         };
+        let nowhere = Path::new("");
         let base = self
             .listing
             .checkpoints
@@ -286,17 +294,18 @@ impl<V: Vfs> LogHistory<V> {
             .unwrap_or(0);
         let needed: BTreeSet<PathBuf> = segments[first_needed..]
             .iter()
-            .map(|segment| segment_path(&history, segment.sequence))
+            .map(|segment| segment_path(nowhere, segment.sequence))
             .chain(
                 self.listing.times[unneeded_times.len()..]
                     .iter()
-                    .map(|first| times_path(&history, *first)),
+                    .map(|first| times_path(nowhere, *first)),
             )
-            .chain([checkpoint_path(&history, base)])
+            .chain([checkpoint_path(nowhere, base)])
             .collect();
         for path in self.kept_files()? {
+            let name = Path::new(path.file_name().unwrap_or_default());
             if removed_ms(&path).map_or_else(
-                || !needed.contains(&path) && is_old(&path) && self.was_listed(&path),
+                || !needed.contains(name) && is_old(&path) && self.was_listed(&path),
                 |ms| ms < since_ms,
             ) {
                 remove(&self.vfs, &path)?;
@@ -324,7 +333,13 @@ impl<V: Vfs> LogHistory<V> {
     }
 
     fn kept_files(&self) -> Result<Vec<PathBuf>, StorageError> {
-        files(&self.vfs, &self.dir.join(HISTORY))
+        let [recent, requested] = KEPT_FOLDERS.map(|own| files(&self.vfs, &self.dir.join(own)));
+        Ok([recent?, requested?].concat())
+    }
+
+    fn checkpoint_ms(&self, covers: u64, written_ms: impl Fn(&Path) -> Option<u64>) -> Option<u64> {
+        let mut dirs = ["", RECENT, HISTORY].into_iter();
+        dirs.find_map(|folder| written_ms(&checkpoint_path(&self.dir.join(folder), covers)))
     }
 
     /// Returns the segments of this log. The history can also contain segments of a damaged log that this log replaced.
@@ -340,6 +355,13 @@ impl<V: Vfs> LogHistory<V> {
         Ok(segments)
     }
 
+    fn segment_reader(&self, segment: &Segment) -> Result<SegmentReader<V>, StorageError> {
+        self.at_either(|dir| {
+            let path = segment_path(dir, segment.sequence);
+            SegmentReader::open(&self.vfs, path, seed(&self.id), segment.first)
+        })
+    }
+
     fn checkpoint(&self, covers: u64) -> Result<CheckpointReader<V>, StorageError> {
         self.at_either(|dir| CheckpointReader::open(&self.vfs, dir, &self.id, covers))
     }
@@ -348,12 +370,15 @@ impl<V: Vfs> LogHistory<V> {
         &self,
         mut open: impl FnMut(&Path) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        match open(&self.dir) {
-            Err(error) if error.kind() == StorageErrorKind::Missing => {
-                open(&self.dir.join(HISTORY))
-            }
-            result => result,
-        }
+        let first = open(&self.dir);
+        KEPT_FOLDERS
+            .iter()
+            .fold(first, |found, folder| match found {
+                Err(error) if error.kind() == StorageErrorKind::Missing => {
+                    open(&self.dir.join(folder))
+                }
+                found => found,
+            })
     }
 }
 

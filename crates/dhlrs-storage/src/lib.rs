@@ -75,6 +75,7 @@ pub use data_dir::DataDir;
 pub use data_dir::unexpanded_step;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;
+pub use history::recent::{Period, recent_reserve_bytes};
 pub use history::{KeptHistory, LogHistory};
 pub use inspection::Inspection;
 pub use log::{BATCH_BYTES_MAX, Log, LogOptions, Prunable, PruneCheck, Pruned, Repair};

@@ -22,7 +22,6 @@ use crate::recovery::{RecoverFrom, Recovery, verify};
 use crate::segment::{
     SEGMENT_HEADER_BYTES, Segment, list, publish, remove, segment_header, segment_path, sync_dir,
 };
-use crate::times::Times;
 use crate::vfs::{Vfs, VfsFile};
 
 /// The maximum size of a batch on disk: its records, plus 8 bytes per record, plus 37 bytes.
@@ -52,7 +51,6 @@ pub struct Log<V: Vfs> {
     // Invariant: sorted by sequence number, and `first` never decreases. Appends go to the last segment.
     segments: Vec<Segment>,
     newest: Newest,
-    times: Times<V::File>,
     file: V::File,
     len_bytes: u64,
     // The offset at which batch `durable` ends in the last segment.
@@ -65,6 +63,8 @@ pub struct Log<V: Vfs> {
     poisoned: bool,
     // Whether the next batch begins a new segment, whatever its size.
     is_segment_ended: bool,
+    // Whether pruned files move into the recent history.
+    keeps_recent: bool,
     buffer: Vec<u8>,
     repairs: Vec<Repair>,
 }
@@ -152,13 +152,7 @@ impl<V: Vfs> Log<V> {
             marked?;
             self.durable = self.end;
             self.durable_bytes = self.len_bytes;
-            if self
-                .deferred
-                .take()
-                .is_none_or(|last| last.batch < self.end)
-            {
-                self.note_time();
-            }
+            self.deferred = None;
             if self.deferral.is_in_doubt {
                 // A leftover marker is harmless, and the next sync retries its removal.
                 let _ = self.deferral.clear(&self.vfs, &self.dir);
@@ -389,12 +383,6 @@ impl<V: Vfs> Log<V> {
             found.extend(passes.then_some(covers));
         }
         Ok(found)
-    }
-
-    fn note_time(&mut self) {
-        let first = self.last().first;
-        self.times
-            .note(&self.vfs, (&self.dir, self.seed), first, self.end);
     }
 
     fn rotate(&mut self) -> Result<(), StorageError> {

@@ -20,7 +20,7 @@ use crate::vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};
 pub struct OsVfs {
     counters: Arc<Counters>,
     is_read_only: bool,
-    notes_times: bool,
+    is_for_logs: bool,
     keeps_history: bool,
     free_bytes: Option<fn(&Path) -> Option<u64>>,
 }
@@ -71,11 +71,11 @@ impl OsVfs {
         }
     }
 
-    /// The file system of a node's logs: they note the time of each batch, and may keep their history.
+    /// The file system of a node's logs: they keep all their history, or else may keep the recent part.
     #[must_use]
     pub fn for_logs(self, keeps_history: bool) -> Self {
         Self {
-            notes_times: true,
+            is_for_logs: true,
             keeps_history,
             ..self
         }
@@ -130,12 +130,7 @@ impl Vfs for OsVfs {
     }
 
     fn wall_ms(&self) -> Option<u64> {
-        self.notes_times
-            .then(|| UNIX_EPOCH.elapsed())?
-            .ok()?
-            .as_millis()
-            .try_into()
-            .ok()
+        UNIX_EPOCH.elapsed().ok()?.as_millis().try_into().ok()
     }
 
     fn boot_id(&self) -> Option<String> {
@@ -146,6 +141,10 @@ impl Vfs for OsVfs {
 
     fn keeps_history(&self) -> bool {
         self.keeps_history
+    }
+
+    fn keeps_recent_history(&self) -> bool {
+        self.is_for_logs
     }
 
     fn readers(&self, path: &Path) -> io::Result<Readers> {

@@ -1,63 +1,21 @@
-//! The times at which the batches of a log were written, for point-in-time recovery.
+//! Reads the times at which 0.1 has written the batches of a log. Today, the records have their times.
 //!
 //! `N.times` belongs to the segment that begins with batch N. An entry contains the batch number, the time in ms since
-//! 1970 and a checksum: 8, 8 and 4 little-endian bytes. The log does not need these files. So they are never synced, a
-//! failed write is ignored.
+//! 1970 and a checksum: 8, 8 and 4 little-endian bytes. The files were never synced.
 
 use std::io;
 use std::path::Path;
 
 use crate::frame::{Fields, checksum};
-use crate::segment::times_path;
 use crate::vfs::{Vfs, VfsFile};
 
 const ENTRY_BYTES: usize = 20;
 const READ_ENTRIES: usize = 8 << 10;
 
-/// The open `.times` file, with its first batch number. `None`: no file is open.
-#[derive(Debug)]
-pub(crate) struct Times<F>(Option<(u64, F)>);
-
-impl<F: VfsFile> Times<F> {
-    pub(crate) const fn new() -> Self {
-        Self(None)
-    }
-
-    /// Records the current time as the acknowledgement time of a batch, in the file for the segment that begins with
-    /// `first`. `None`: nothing was written.
-    pub(crate) fn note(
-        &mut self,
-        vfs: &impl Vfs<File = F>,
-        (dir, seed): (&Path, u32),
-        first: u64,
-        batch: u64,
-    ) -> Option<()> {
-        let mut entry = [batch, vfs.wall_ms()?].map(u64::to_le_bytes).concat();
-        entry.extend(checksum(seed, &[&entry]).to_le_bytes());
-        let mut file = match self.0.take() {
-            Some((open, file)) if open == first => file,
-            _ => open(vfs, &times_path(dir, first)).ok()?,
-        };
-        file.append(&entry).ok()?;
-        self.0 = Some((first, file));
-        Some(())
-    }
-}
-
-fn open<V: Vfs>(vfs: &V, path: &Path) -> io::Result<V::File> {
-    let mut file = match vfs.open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => vfs.create(path)?,
-        file => file?,
-    };
-    let len_bytes = file.len_bytes()?;
-    file.truncate(len_bytes - len_bytes % ENTRY_BYTES as u64)?;
-    Ok(file)
-}
-
 /// Removes the entries after a batch. After a power cut, the times of lost batches may still be in the file.
 pub(crate) fn cut_after(vfs: &impl Vfs, path: &Path, batch: u64) -> io::Result<()> {
-    let mut file = open(vfs, path)?;
-    let mut len_bytes = file.len_bytes()?;
+    let mut file = vfs.open(path)?;
+    let mut len_bytes = file.len_bytes()? / ENTRY_BYTES as u64 * ENTRY_BYTES as u64;
     while let Some(offset) = len_bytes.checked_sub(ENTRY_BYTES as u64) {
         let mut number = [0; size_of::<u64>()];
         file.read_at(offset, &mut number)?;

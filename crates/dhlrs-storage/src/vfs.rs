@@ -115,7 +115,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// The time in ms since 1970, which a log notes for each batch. `None`: it notes none.
+    /// The time in ms since 1970, with which a removed blob is kept. `None`: there is no clock.
     fn wall_ms(&self) -> Option<u64> {
         None
     }
@@ -127,6 +127,11 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
 
     /// Whether pruning moves files into the history of their store, instead of deleting them.
     fn keeps_history(&self) -> bool {
+        false
+    }
+
+    /// Whether a log [may keep](crate::Log::keep_recent) its recent history, because a node trims it.
+    fn keeps_recent_history(&self) -> bool {
         false
     }
 

@@ -561,6 +561,7 @@ impl Replay for Kind {
         config: &Config,
         record: Record,
     ) -> Result<Option<(Changes, Lost)>, StoreError> {
+        head.note_time_of(&record);
         match record {
             Record::Replica { id, root } => {
                 let replica = Replica::new(id, root, keys(config.replication.as_ref())?.clone());

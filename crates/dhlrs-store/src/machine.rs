@@ -487,7 +487,6 @@ impl Store {
                     return out.push(StrongOutput::Propose {
                         lead,
                         records: pack(&records),
-                        attributions: self.state.attributions.take_packed(),
                     });
                 }
                 Some(Step::Persist {

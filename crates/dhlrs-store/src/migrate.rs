@@ -9,18 +9,22 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use dhlrs_bag::SubscriberId;
 use dhlrs_clock::Time;
+use dhlrs_codec::{self as codec, DecodeError};
 use dhlrs_feed::{FeedId, FeedSet};
 use dhlrs_wire::{
-    DraftCause, Refusal, RefusalCause, RefusalKind, ReplacedBag, Reply, Revision, WriteOutcome,
+    ATTRIBUTION_BYTES_MAX, DraftCause, Refusal, RefusalCause, RefusalKind, ReplacedBag, Reply,
+    Revision, WriteOutcome,
 };
 use serde::Deserialize;
 
 use crate::durable::answer::StoredRefusal;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::gap::{Gaps, from_cursor};
-use crate::durable::record::{Left, Merged};
+use crate::durable::record::{Left, Merged, Record, Writer};
 use crate::error::StoreError;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
@@ -34,6 +38,48 @@ pub(crate) fn decode_gaps(cursor: &TopicCursor) -> Result<Gaps, StoreError> {
         longer.position.get_or_insert_default().push_str("\0\0");
         from_cursor(&longer)
     })
+}
+
+/// Decodes the note that 0.1 has stored for a revision, outside its record. `Ok(None)`: the note is empty.
+pub(crate) fn revision_writer(note: &[u8]) -> Result<Option<Writer>, DecodeError> {
+    (!note.is_empty())
+        .then(|| codec::decode(note, ATTRIBUTION_BYTES_MAX))
+        .transpose()
+}
+
+/// Returns the records of a Raft entry of 0.1, with a [`Writer`] before each change. `spans` are the notes that followed
+/// the entry. `None`: a record or a note is invalid.
+#[must_use]
+pub fn records_with_writers(mut records: &[u8], mut spans: &[u8]) -> Option<Bytes> {
+    let mut joined = Vec::new();
+    while !records.is_empty() {
+        let (record, rest) = split_piece(records)?;
+        if let Record::Change { meta, .. } = Record::decode(record).ok()? {
+            let note = note_of(&mut spans, meta.revision).unwrap_or_default();
+            let written_ms = meta.stamp.map_or(0, |(wall_ms, _)| wall_ms);
+            let writer = revision_writer(note)
+                .ok()?
+                .unwrap_or(Writer::at(written_ms));
+            push_piece(&mut joined, &Record::Writer(writer).encode().ok()?);
+        }
+        push_piece(&mut joined, record);
+        records = rest;
+    }
+    Some(joined.into())
+}
+
+/// Drops the spans before a revision, and returns its note. A span is a piece with its first and last revision, and its
+/// note. `None`: the revision has no note.
+fn note_of<'a>(spans: &mut &'a [u8], revision: u64) -> Option<&'a [u8]> {
+    loop {
+        let (span, rest) = split_piece(spans)?;
+        let (first, span) = span.split_first_chunk()?;
+        let (last, note) = span.split_first_chunk()?;
+        if revision <= u64::from_le_bytes(*last) {
+            return (u64::from_le_bytes(*first) <= revision).then_some(note);
+        }
+        *spans = rest;
+    }
 }
 
 /// Signs the events that an earlier release has left unsigned in a store with a root key.

@@ -219,11 +219,24 @@ impl State {
         if let Some(succession) = self.head.begin_successor(record) {
             self.log(&succession);
         }
+        self.head.note_time_of(record);
         match record.encode() {
             Ok(bytes) => self.tickets.log(bytes),
             // `Room` has already checked the size of each write, so this is an internal error. A change that cannot be
             // logged must not be acknowledged.
             Err(error) => self.defect = Some(error.to_string()),
+        }
+    }
+
+    /// Logs the time and the principal of the write whose records follow, unless the open commit group has them already.
+    pub(crate) fn log_writer(&mut self, wall_ms: u64, makes_revision: bool) {
+        let ticket = self.tickets.number();
+        if self.config.logged
+            && let Some(writer) = self
+                .attributions
+                .next_writer(ticket, wall_ms, makes_revision)
+        {
+            self.log_and_replay(Record::Writer(writer));
         }
     }
 

@@ -123,8 +123,8 @@ pub use search::{
 };
 pub use slice::{PieceKey, SliceMessage};
 pub use status::{
-    AirtimeReport, ForwardStatus, LineReport, MessageCounts, PartPhase, PeerStatus, RouteStatus,
-    Status, StoreStatus, TopicStatus,
+    AirtimeReport, ForwardStatus, HistoryStart, LineReport, MessageCounts, PartPhase, PeerStatus,
+    RouteStatus, Status, StoreStatus, TopicStatus,
 };
 pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};

@@ -47,7 +47,7 @@ pub struct Status {
     pub problems: Problems,
     /// The radio airtime usage. `None`: the process has no radio.
     pub airtime: Option<AirtimeReport>,
-    /// The size in bytes of the files that are kept only as history. `None`: the node keeps no history.
+    /// The size in bytes of the files that are kept only as history. `None`: there are none, and no user has asked for any.
     pub history_bytes: Option<u64>,
     /// The maximum number of links.
     pub links_max: u64,
@@ -123,6 +123,17 @@ pub struct StoreStatus {
     pub delaying_compaction: Vec<String>,
     /// The number of open conflicts of a replica. `None`: they were not counted.
     pub conflicts: Option<u64>,
+    /// How far back the history reaches at this node. `None`: the store is replicated or in memory, or has just started.
+    pub history: Option<HistoryStart>,
+}
+
+/// The oldest state in the history of a store. The history has the changes after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoryStart {
+    /// The revision of the state. 0: the history begins with the store.
+    pub revision: u64,
+    /// The time from which the history has the changes, in ms since 1970.
+    pub wall_ms: u64,
 }
 
 impl StoreStatus {

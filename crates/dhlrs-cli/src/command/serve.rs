@@ -142,6 +142,9 @@ pub struct ServeArgs {
     #[arg(long)]
     pub restored: bool,
     /// Retains old logs, checkpoints and attachments for this long, e.g. 12h, 30d; used by `restore`, `log` and `--at`
+    ///
+    /// No limit of size applies. Without this option, owned and strong stores keep their log for 7 days, within 256 MiB
+    /// for the node, while the disk has room.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub keep_history: Option<Duration>,
     /// Lets this key connect, read and write (repeatable); if a node name is given, only this key may use the name

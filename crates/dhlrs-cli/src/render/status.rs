@@ -1,5 +1,6 @@
 //! The output of `status`.
 
+use dhlrs_json::time_text;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
     BacklogReport, IndexReport, PartPhase, Problems, Status, StoreStatus, TopicStatus,
@@ -79,6 +80,10 @@ pub fn status_text(status: &Status) -> String {
             counted(*sessions, "session"),
             counted_as(*watches, "watch", "watches"),
         ));
+        lines.extend(store.history.map(|start| {
+            let (since, revision) = (time_text(start.wall_ms), start.revision);
+            format!("  history   since {since}, after revision {revision}")
+        }));
         let conflicts = store.conflicts.filter(|count| *count > 0);
         lines.extend(conflicts.map(|count| format!("  conflicts {count} open")));
         if !store.delaying_compaction.is_empty() {

@@ -77,6 +77,31 @@ fn an_owned_and_a_strong_store_list_old_and_new_values_for_a_pattern() {
 }
 
 #[test]
+fn the_log_files_alone_have_principals_and_times_and_the_status_has_the_start() {
+    for options in ["", "STRONG"] {
+        let host = Host::with(options);
+        host.run(&format!("dhlrs wait; {WRITES}")).ok();
+        let log = host.run("dhlrs log //main/db").ok();
+        assert!(
+            log.lines().all(|line| line.contains("# loopback:")),
+            "{log}"
+        );
+        let side_files = "find data -name '*.times' -o -name attributions";
+        assert_eq!(host.run(side_files).ok(), "");
+        until("the status has the history", || {
+            let status = host.run("dhlrs status").ok();
+            status.contains("  history   since 20") && status.contains(", after revision 0\n")
+        });
+        let status = host.run("dhlrs status --json").ok();
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        assert_eq!(status["stores"][0]["history"]["revision"], 0);
+        host.node.kill();
+        let stored = host.world.dhlrs(&["log", "//main/db", "--from", "data"]);
+        assert_eq!(stored.ok(), log);
+    }
+}
+
+#[test]
 fn the_log_of_a_field_shows_a_swap_a_new_type_and_the_reason_of_a_removal() {
     let host = Host::with("");
     host.run(

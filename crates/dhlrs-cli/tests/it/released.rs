@@ -507,7 +507,24 @@ fn the_history_of_an_owned_store_keeps_its_principals_and_reasons() {
     let site = release.open_site();
     release.exports_the_same(&site, "site", "main");
     let log = release.ask(&site, &["log", "//main/wells", "--json"]);
-    assert_eq!(json_lines(&log), json_lines(&release.read("site.log.json")));
+    let old = json_lines(&release.read("site.log.json"));
+    assert_eq!(json_lines(&log), old);
+    release.ask(&site, &["set", "//main/wells.w1.level", "6"]);
+    let log = json_lines(&release.ask(&site, &["log", "//main/wells", "--json"]));
+    assert_eq!(log[1..], old);
+    assert!(log[0]["principal"].is_string() && log[0]["principal"] != old[0]["principal"]);
+}
+
+#[test]
+fn the_history_of_a_cluster_keeps_its_principals_and_times() {
+    let release = Release::new("af13269");
+    copy(&release.path("cluster"), &release.world.path("cluster"));
+    let words = "log //shop/kept --from cluster/shop/1 --json --limit 30";
+    let log = release.world.dhlrs(&Vec::from_iter(words.split(' '))).ok();
+    assert_eq!(
+        json_lines(&log),
+        json_lines(&release.read("cluster.log.json"))
+    );
 }
 
 #[test]

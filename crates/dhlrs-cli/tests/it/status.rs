@@ -32,6 +32,7 @@ fn status() -> Status {
         listen: vec!["ws://127.0.0.1:7411".into()],
         transports: vec!["memory".into(), "ws".into()],
         stores: vec![StoreStatus {
+            history: None,
             name: "main".into(),
             authority: "owned".into(),
             state: "open".into(),

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_path::StoreName;
 use dhlrs_store::RequestId;
 use dhlrs_wire::{
-    AirtimeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Revision, RouteStatus,
-    Status, TopicStatus,
+    AirtimeReport, HistoryStart, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Revision,
+    RouteStatus, Status, TopicStatus,
 };
 
 use crate::engine::Engine;
@@ -31,6 +31,7 @@ pub(super) struct DriverReports {
     /// The radio's airtime usage. `None`: the process has no radio.
     airtime: Option<AirtimeReport>,
     history_bytes: Option<u64>,
+    history_starts: BTreeMap<String, HistoryStart>,
     streams_max: Option<u64>,
     commit: Option<&'static str>,
 }
@@ -97,8 +98,9 @@ impl Engine {
         self.reports.airtime = Some(airtime);
     }
 
-    /// Shows the size of the kept history in the status.
-    pub const fn report_history(&mut self, bytes: Option<u64>) {
+    /// Shows the size of the kept history, and its start in each store, in the status.
+    pub fn report_history(&mut self, bytes: Option<u64>, starts: BTreeMap<String, HistoryStart>) {
+        self.reports.history_starts = starts;
         self.reports.history_bytes = bytes;
     }
 
@@ -200,6 +202,7 @@ impl Step<'_> {
         });
         let stores = self.router.stores.iter().map(|(_, store)| {
             let mut status = store.status();
+            status.history = self.reports.history_starts.get(&status.name).copied();
             if is_detailed {
                 status.indexes = store.indexes();
                 let delaying = store

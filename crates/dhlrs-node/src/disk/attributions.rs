@@ -1,4 +1,4 @@
-//! The principals and reasons of a store's writes, in files beside its log.
+//! The principals and reasons of a replica's writes, in files beside its log.
 
 use std::io;
 use std::sync::Arc;
@@ -70,9 +70,6 @@ impl<V: Vfs> Recorder<V> {
         batch: AttributionBatch,
     ) {
         if !batch.spans.is_empty() {
-            if batch.are_revisions {
-                self.writer.expect_revisions();
-            }
             let result = self.writer.append(batch.spans.into_iter().map(noted));
             if let Err(error) = &result
                 && !self.is_failing
@@ -82,21 +79,16 @@ impl<V: Vfs> Recorder<V> {
             self.is_failing = result.is_err();
         }
         if let Some(stamp) = batch.compacted_before
-            && let Err(error) = self.remove_compacted(position, stamp, batch.are_revisions)
+            && let Err(error) = self.remove_compacted(position, stamp)
         {
             warn!(%store, %error, "the audit records of compacted writes could not be removed");
         }
     }
 
-    /// Removes the attributions that no history needs any more. The checkpoint at `position` will contain no event or
-    /// revision before `stamp`.
-    fn remove_compacted(
-        &mut self,
-        position: LogPosition,
-        stamp: u64,
-        are_revisions: bool,
-    ) -> io::Result<()> {
-        if !are_revisions && !self.log.is_kept() {
+    /// Removes the attributions that no history needs any more. The checkpoint at `position` will contain no event before
+    /// `stamp`.
+    fn remove_compacted(&mut self, position: LogPosition, stamp: u64) -> io::Result<()> {
+        if !self.log.is_kept() {
             return self.writer.remove_before(stamp);
         }
         let oldest = self.log.open().and_then(|history| history.oldest());

@@ -141,12 +141,13 @@ impl<V: Vfs> OpenLog<V> {
                 self.checkpoint = self.checkpoint(image);
             }
             // If the previous checkpoint is still being verified, the next one catches up on pruning.
-            Job::Prune
+            Job::Prune { .. }
                 if self
                     .check
                     .as_ref()
                     .is_some_and(|check| !check.is_finished()) => {}
-            Job::Prune => {
+            Job::Prune { keeps_recent } => {
+                self.log.keep_recent(keeps_recent);
                 join(&mut self.check);
                 self.check = self.check();
             }

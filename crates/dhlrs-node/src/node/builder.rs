@@ -152,6 +152,9 @@ impl NodeBuilder {
 
     /// Keeps old logs, checkpoints and attachments in the data directory for this long, for point-in-time recovery with
     /// `dhlrs restore`. A replica reads its compacted history and past trees from them too.
+    ///
+    /// Without this call, owned and strong stores keep their log for 7 days, within 256 MiB for the node, while the disk has
+    /// room. This call ends both limits of size.
     pub fn keep_history(mut self, time: Duration) -> Self {
         self.history = Some(time);
         if self.disks.is_real() {

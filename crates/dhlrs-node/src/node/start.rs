@@ -19,7 +19,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 
 use crate::admin::attributions::collect_attributions;
-use crate::admin::history::tend_history;
+use crate::admin::history::Upkeep;
 use crate::admin::joined::Joined;
 use crate::admin::kept_options::KeptOptions;
 use crate::admin::memory::follow_system_memory;
@@ -507,14 +507,8 @@ fn spawn_history_upkeep(outside: &mut Tasks, builder: &NodeBuilder, node: &NodeH
     let Some(dir) = real_dir(builder) else {
         return;
     };
-    let dirs = [dir.to_owned()]
-        .into_iter()
-        .chain(builder.member_dir.clone())
-        .collect();
-    outside.task(
-        "the upkeep of history",
-        tend_history(node.shared.clone(), dirs, builder.history),
-    );
+    let upkeep = Upkeep::new(dir.to_owned(), builder.member_dir.clone(), builder.history);
+    outside.task("the upkeep of history", upkeep.run(node.shared.clone()));
 }
 
 fn spawn_topics(

@@ -178,7 +178,11 @@ impl Driver {
                 self.state.work.spawn_blocking(run);
             }
             Output::Member { store, output } => self.strong.send(&store, output),
-            Output::Prune { store } => self.job(store, Job::Prune),
+            Output::Prune { store } => {
+                let own = self.engine.store(&store);
+                let keeps_recent = own.is_some_and(dhlrs_store::Store::keeps_recent_history);
+                self.job(store, Job::Prune { keeps_recent });
+            }
             Output::Published {
                 store,
                 tree,
@@ -381,7 +385,7 @@ impl Driver {
                     .results
                     .push_back(Input::Checkpointed { store, is_written });
             }
-            Err(Job::Prune | Job::Remove { .. }) => {}
+            Err(Job::Prune { .. } | Job::Remove { .. }) => {}
         }
     }
 

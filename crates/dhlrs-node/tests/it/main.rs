@@ -32,6 +32,7 @@ mod once;
 mod power;
 mod remote;
 mod resolvers;
+mod retention;
 mod rooted_topics;
 mod rules;
 mod searches;

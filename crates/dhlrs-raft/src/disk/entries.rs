@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec;
 
-use crate::protocol::format::{PlainEntry, decode, encode, entry_bytes};
+use crate::protocol::format::{PlainEntry, encode, entry_bytes};
 use crate::protocol::raft_config::Entry;
 
 /// The memory of the newest entries, which stay uncompressed.
@@ -122,7 +122,7 @@ pub(crate) fn compress(entries: Vec<PlainEntry>) -> Box<[u8]> {
 
 fn decompress(block: &[u8]) -> Result<Vec<PlainEntry>, String> {
     let bytes = decompress_to_vec(block).map_err(|error| error.to_string())?;
-    decode(&bytes).map_err(|error| error.to_string())
+    postcard::from_bytes(&bytes).map_err(|error| error.to_string())
 }
 
 /// The nodes of a B-tree that grows at its end are half full.
@@ -142,7 +142,6 @@ mod tests {
         let ticket = Ticket {
             lead: 1,
             records: format!("{index:9}").repeat(1_000).into(),
-            attributions: index.to_string().into(),
         };
         Entry {
             log_id: PlainLogId { term: 1, index }.into(),

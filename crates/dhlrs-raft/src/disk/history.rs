@@ -25,9 +25,9 @@ pub fn member_log_source<V: Vfs>(files: KeptHistory<V>, store: StoreName) -> Arc
 }
 
 #[derive(Debug)]
-struct MemberFiles<V> {
-    files: KeptHistory<V>,
-    store: StoreName,
+pub(crate) struct MemberFiles<V> {
+    pub(crate) files: KeptHistory<V>,
+    pub(crate) store: StoreName,
 }
 
 /// The files of a running member, which may have applied entries that are not in them yet.
@@ -55,7 +55,7 @@ impl<V: Vfs> LogSource for MemberFiles<V> {
 }
 
 impl<V: Vfs> MemberFiles<V> {
-    fn read_committed(
+    pub(crate) fn read_committed(
         &self,
         from: LogPosition,
         until: LogPosition,
@@ -85,7 +85,7 @@ impl<V: Vfs> MemberFiles<V> {
     }
 
     /// Returns the last entry that a checkpoint has applied.
-    fn applied_at(
+    pub(crate) fn applied_at(
         &self,
         history: &LogHistory<V>,
         covers: LogPosition,
@@ -117,7 +117,6 @@ fn pass_on(
     let wants_more = groups.iter().all(|entry| match &entry.payload {
         EntryPayload::Normal(ticket) => take(LogPiece::Group {
             records: &ticket.records,
-            attributions: &ticket.attributions,
         }),
         _ => true,
     });

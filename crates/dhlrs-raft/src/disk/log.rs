@@ -178,7 +178,8 @@ pub(crate) fn open_one<V: Vfs>(
     }
     let id = (u128::from(random()?) << 64 | u128::from(random()?)).to_le_bytes();
     let log = dir.open_log(name, id, LogOptions::default());
-    let log = log.map_err(failed)?;
+    let mut log = log.map_err(failed)?;
+    log.keep_recent(true);
     let mut recovery = log.recover(RecoverFrom::Newest).map_err(failed)?;
     if let Some(error) = recovery.skipped().first() {
         return Err(RaftError::damaged(path, error));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::mutex::lock;
-use crate::protocol::format::encode_plain;
+use crate::protocol::format::encode;
 use crate::protocol::message::{Answer, Call};
 use crate::protocol::raft_config::{MemberId, random};
 use crate::state::Shared;
@@ -61,7 +61,7 @@ impl Pacer {
             .checked_sub(round_trip)
             .map_or(round_trip, |spare| (spare / 2).max(heartbeat / 10));
         let transfer = random().map_err(|_| CallError::NotDelivered)?;
-        let (mut rest, mut offset) = (Bytes::from(encode_plain(&call)), 0);
+        let (mut rest, mut offset) = (Bytes::from(encode(&call)), 0);
         let vote = shared.journal.vote();
         loop {
             // Stop if the vote has changed. openraft does not cancel the calls of a deposed leader, so this transfer

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use openraft::EntryPayload;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::migrate;
 use crate::protocol::raft_config::{
     Entry, GroupId, LogId, MemberId, Membership, SnapshotMeta, StoredMembership, Term, Ticket, Vote,
 };
@@ -78,87 +77,22 @@ pub(crate) struct PlainMeta {
     membership: PlainMembership,
 }
 
-/// A type that is stored on its own, and may contain entries.
-pub(crate) trait HasEntries: Serialize + DeserializeOwned {
-    fn entries(&self) -> &[PlainEntry];
-    fn entries_mut(&mut self) -> &mut [PlainEntry];
-}
-
-impl HasEntries for Record {
-    fn entries(&self) -> &[PlainEntry] {
-        match self {
-            Self::Entry(entry) => std::slice::from_ref(entry),
-            _ => &[],
-        }
-    }
-
-    fn entries_mut(&mut self) -> &mut [PlainEntry] {
-        match self {
-            Self::Entry(entry) => std::slice::from_mut(entry),
-            _ => &mut [],
-        }
-    }
-}
-
-impl HasEntries for Vec<PlainEntry> {
-    fn entries(&self) -> &[PlainEntry] {
-        self
-    }
-
-    fn entries_mut(&mut self) -> &mut [PlainEntry] {
-        self
-    }
-}
-
-/// Encodes a value, followed by the attributions of each of its commit groups, if any group has them.
-pub(crate) fn encode(value: &impl HasEntries) -> Vec<u8> {
-    let attributions = value
-        .entries()
-        .iter()
-        .filter_map(|entry| match &entry.payload {
-            Payload::Ticket(ticket) => Some(&ticket.attributions),
-            _ => None,
-        });
-    if attributions.clone().all(Bytes::is_empty) {
-        return encode_plain(value);
-    }
-    encode_plain(&(value, Vec::from_iter(attributions)))
+/// Encoding cannot fail, because the types of this crate contain no sequence of unknown length.
+pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_vec(value).unwrap_or_default()
 }
 
 pub(crate) type DecodeError =
     postcard::DeserializerError<postcard::UnexpectedEnd, std::convert::Infallible>;
 
-/// Decodes the result of [`encode`]. Bytes after the attributions are ignored, so that a later version can add fields.
-pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> Result<T, DecodeError> {
-    let (mut value, rest): (T, _) = postcard::take_from_bytes(bytes)?;
-    add_attributions(value.entries_mut(), rest);
-    Ok(value)
-}
-
-/// Encoding cannot fail, because the types of this crate contain no sequence of unknown length.
-pub(crate) fn encode_plain(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_vec(value).unwrap_or_default()
-}
-
-/// Gives commit groups the attributions that were encoded after them.
-fn add_attributions(entries: &mut [PlainEntry], rest: &[u8]) {
-    let tickets = entries
-        .iter_mut()
-        .filter_map(|entry| match &mut entry.payload {
-            Payload::Ticket(ticket) => Some(ticket),
-            _ => None,
-        });
-    if rest.is_empty() {
-        return;
+pub(crate) fn decode(bytes: &[u8]) -> Result<Record, DecodeError> {
+    let (mut record, tail) = postcard::take_from_bytes(bytes)?;
+    if let Record::Entry(entry) = &mut record
+        && let Payload::Ticket(ticket) = &mut entry.payload
+    {
+        migrate::add_writers(ticket, tail);
     }
-    // The entries are valid without their attributions.
-    let all: Vec<Bytes> = postcard::from_bytes(rest).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the principals of a log entry cannot be decoded, so the history lacks them");
-        Vec::new()
-    });
-    for (ticket, attributions) in tickets.zip(all) {
-        ticket.attributions = attributions;
-    }
+    Ok(record)
 }
 
 impl From<&Vote> for PlainVote {
@@ -256,9 +190,7 @@ impl From<PlainMeta> for SnapshotMeta {
 pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     const OVERHEAD_BYTES: usize = 32;
     match &entry.payload {
-        EntryPayload::Normal(ticket) => {
-            OVERHEAD_BYTES + ticket.records.len() + ticket.attributions.len()
-        }
+        EntryPayload::Normal(ticket) => OVERHEAD_BYTES + ticket.records.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => OVERHEAD_BYTES,
     }
 }
@@ -277,22 +209,13 @@ mod tests {
         let ticket = Ticket {
             lead: 9,
             records: vec![7, 8].into(),
-            attributions: Bytes::new(),
-        };
-        let attributed = Ticket {
-            attributions: vec![4].into(),
-            ..ticket.clone()
         };
         let entry = |payload| {
             let id = PlainLogId { term: 2, index: 3 };
             Record::Entry(PlainEntry { id, payload })
         };
         let membership = Membership::new_with_defaults(vec![[4].into()], [5]);
-        let cases: [(Record, &[u8]); 6] = [
-            (
-                entry(Payload::Ticket(attributed)),
-                &[2, 2, 3, 1, 9, 2, 7, 8, 1, 1, 4],
-            ),
+        let cases: [(Record, &[u8]); 5] = [
             (Record::Member(member), &[0, 5, 1, 6, 1]),
             (
                 Record::Vote((&Vote::new_committed(2, 5)).into()),
@@ -307,7 +230,7 @@ mod tests {
         ];
         for (record, bytes) in cases {
             assert_eq!(encode(&record), bytes, "{record:?}");
-            assert_eq!(encode(&decode::<Record>(bytes).unwrap()), bytes);
+            assert_eq!(encode(&decode(bytes).unwrap()), bytes);
         }
     }
 }

@@ -4,13 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use dhlrs_store::MemoryPressure;
-use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::format::{
-    MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, encode_plain,
-};
-use crate::protocol::raft_config::{Entry, GroupId, MemberId};
+use crate::protocol::format::{MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, encode};
+use crate::protocol::raft_config::{GroupId, MemberId};
 
 /// The version of the messages.
 pub(crate) const FORMAT: u16 = 2;
@@ -38,7 +35,7 @@ pub(crate) enum Message {
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        encode_plain(self).into()
+        encode(self).into()
     }
 }
 
@@ -121,7 +118,7 @@ pub(crate) enum Call {
     Append {
         vote: PlainVote,
         previous: Option<PlainLogId>,
-        entries: Vec<SentEntry>,
+        entries: Vec<PlainEntry>,
         committed: Option<PlainLogId>,
     },
     Vote {
@@ -161,37 +158,6 @@ pub(crate) enum Call {
     },
 }
 
-/// An entry in an append.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct SentEntry {
-    entry: PlainEntry,
-    /// The principals and times of the entry's revisions. Empty if the entry has none.
-    attributions: Bytes,
-}
-
-impl From<&Entry> for SentEntry {
-    fn from(entry: &Entry) -> Self {
-        let attributions = match &entry.payload {
-            EntryPayload::Normal(ticket) => ticket.attributions.clone(),
-            EntryPayload::Blank | EntryPayload::Membership(_) => Bytes::new(),
-        };
-        Self {
-            entry: entry.into(),
-            attributions,
-        }
-    }
-}
-
-impl From<SentEntry> for Entry {
-    fn from(sent: SentEntry) -> Self {
-        let mut entry = Self::from(sent.entry);
-        if let EntryPayload::Normal(ticket) = &mut entry.payload {
-            ticket.attributions = sent.attributions;
-        }
-        entry
-    }
-}
-
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// The call had no effect, or it was a Raft call that failed.
@@ -214,7 +180,6 @@ pub(crate) enum Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::format::{Record, decode};
     use crate::protocol::raft_config::{Membership, SnapshotMeta, StoredMembership, Vote};
 
     const LAST: Option<PlainLogId> = Some(PlainLogId { term: 2, index: 3 });
@@ -278,25 +243,6 @@ mod tests {
                 [&[1, 9, 8, 7, 6], bytes].concat(),
                 "{message:?}"
             );
-        }
-    }
-
-    #[test]
-    fn a_stored_entry_is_sent_whole_with_or_without_attributions() {
-        let plain: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8];
-        let attributed: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8, 1, 1, 4];
-        for (record, attributions) in [(plain, &[][..]), (attributed, &[4])] {
-            let Ok(Record::Entry(stored)) = decode(record) else {
-                panic!("{record:?} is not an entry");
-            };
-            let bytes = encode_plain(&SentEntry::from(&Entry::from(stored)));
-            let received = Entry::from(postcard::from_bytes::<SentEntry>(&bytes).unwrap());
-            let EntryPayload::Normal(ticket) = received.payload else {
-                panic!("{record:?} has lost its commit group");
-            };
-            assert_eq!((received.log_id.index, ticket.lead), (3, 9));
-            assert_eq!(ticket.records, [7, 8][..]);
-            assert_eq!(ticket.attributions, attributions);
         }
     }
 

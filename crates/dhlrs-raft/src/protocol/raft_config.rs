@@ -21,9 +21,6 @@ pub(crate) type GroupId = u64;
 pub(crate) struct Ticket {
     pub(crate) lead: u64,
     pub(crate) records: Bytes,
-    /// The principals and times of the revisions. In the log, they follow the enclosing record, and may be absent.
-    #[serde(skip)]
-    pub(crate) attributions: Bytes,
 }
 
 impl fmt::Display for Ticket {

@@ -63,16 +63,8 @@ impl Serving {
     fn take(&mut self, output: MemberOutput) {
         let links = &self.shared.links;
         match output {
-            MemberOutput::Store(StrongOutput::Propose {
-                lead,
-                records,
-                attributions,
-            }) => {
-                self.proposal.send_replace(Ticket {
-                    lead,
-                    records,
-                    attributions,
-                });
+            MemberOutput::Store(StrongOutput::Propose { lead, records }) => {
+                self.proposal.send_replace(Ticket { lead, records });
             }
             MemberOutput::Store(StrongOutput::Confirm { number }) => {
                 self.confirm.send_replace(number);

@@ -28,7 +28,6 @@ impl<V: Vfs> Log<V> {
         self.poisoned = marked.is_err();
         marked?;
         if self.durable < self.end {
-            self.note_time();
             self.deferred = Some(Deferred {
                 batch: self.end,
                 end_bytes: self.len_bytes,

@@ -17,7 +17,7 @@ use crate::segment::{
     Listing, Publisher, SEGMENT_HEADER_BYTES, Segment, list, publish, read_segment_header, remove,
     seed, segment_header, segment_path, sync_dir, times_path,
 };
-use crate::times::{self, Times};
+use crate::times;
 use crate::vfs::Vfs;
 
 /// A last segment of at most this size is copied into the new file entirely. Otherwise each start
@@ -168,7 +168,7 @@ impl<V: Vfs> Log<V> {
             segments: vec![segment],
             newest,
             file,
-            times: Times::new(),
+            keeps_recent: false,
             len_bytes: SEGMENT_HEADER_BYTES,
             durable_bytes: SEGMENT_HEADER_BYTES,
             end: 0,
@@ -229,7 +229,7 @@ impl<V: Vfs> Log<V> {
             segments,
             newest,
             file: tail.reader.into_file(),
-            times: Times::new(),
+            keeps_recent: false,
             len_bytes: tail.end_bytes,
             durable_bytes: tail.end_bytes,
             end: tail.end,

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use super::Log;
 use crate::checkpoint;
 use crate::error::{StorageError, StorageErrorKind};
-use crate::history::retire;
+use crate::history::recent::recent_reserve_bytes;
+use crate::history::{HISTORY, RECENT, retire};
 use crate::position::LogPosition;
 use crate::segment::{list, segment_path, sync_dir, times_path};
 use crate::times;
@@ -59,6 +60,11 @@ impl<V: Vfs> PruneCheck<V> {
 }
 
 impl<V: Vfs> Log<V> {
+    /// Lets pruning move files into the recent history, if the file system keeps one, and the disk has room.
+    pub fn keep_recent(&mut self, is_kept: bool) {
+        self.keeps_recent = is_kept && self.vfs.keeps_recent_history();
+    }
+
     /// Removes the files that are not needed to recover the state at `keep` and every later batch. The newest valid
     /// checkpoint at or before `keep` stays; older checkpoints and the segments entirely before it are deleted. Without such
     /// a checkpoint, nothing is removed. It is safe to interrupt and retry.
@@ -111,11 +117,16 @@ impl<V: Vfs> Log<V> {
         if prunable.id != self.id || !checkpoints.contains(&base) {
             return Ok(pruned);
         }
+        let folder = self.folder_for_pruned(base);
+        // The times before a checkpoint include the checkpoint's own, so the last file outlasts its segment by one pruning.
+        let oldest = self.segments.first().map_or(0, |segment| segment.first);
+        let outlasted = listing.times.partition_point(|first| *first < oldest);
+        let old_times = times::before(&listing.times, base).len().max(outlasted);
         // Before any removal, the remaining files and their directory entries must be on disk. Checkpoints are removed before
         // the segments they need, and segments oldest first, so that a power loss leaves no gap.
         self.sync_names()?;
         for covers in checkpoints.iter().filter(|covers| **covers < base) {
-            self.discard(&checkpoint::path(&self.dir, *covers))?;
+            self.discard(&checkpoint::path(&self.dir, *covers), folder)?;
             pruned.checkpoints += 1;
         }
         if pruned.checkpoints > 0 {
@@ -124,19 +135,32 @@ impl<V: Vfs> Log<V> {
         while let [first, second, ..] = self.segments[..]
             && second.first <= base + 1
         {
-            self.discard(&segment_path(&self.dir, first.sequence))?;
+            self.discard(&segment_path(&self.dir, first.sequence), folder)?;
             self.segments.remove(0);
             pruned.segments += 1;
             self.sync_names()?;
         }
-        for first in times::before(&listing.times, base) {
-            self.discard(&times_path(&self.dir, *first))?;
+        for first in &listing.times[..old_times] {
+            self.discard(&times_path(&self.dir, *first), folder)?;
         }
         Ok(pruned)
     }
 
-    fn discard(&self, path: &Path) -> Result<(), StorageError> {
-        match retire(&self.vfs, &self.dir, path, "") {
+    /// Returns the folder that takes the files before the checkpoint `base`. `None`: they are deleted.
+    fn folder_for_pruned(&self, base: u64) -> Option<&'static str> {
+        if self.vfs.keeps_history() {
+            return Some(HISTORY);
+        }
+        let has_room = || {
+            let bytes = self.vfs.len_bytes_of(&checkpoint::path(&self.dir, base));
+            let free_bytes = self.vfs.free_bytes(&self.dir);
+            free_bytes.is_none_or(|free| free >= recent_reserve_bytes(bytes.unwrap_or(0)))
+        };
+        (self.keeps_recent && has_room()).then_some(RECENT)
+    }
+
+    fn discard(&self, path: &Path, folder: Option<&str>) -> Result<(), StorageError> {
+        match retire(&self.vfs, &self.dir, path, folder, "") {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(()),
             result => result,
         }

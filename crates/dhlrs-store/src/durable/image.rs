@@ -35,6 +35,8 @@ pub(crate) const CHUNK_BYTES_MAX: usize = 4 << 20;
 #[derive(Debug)]
 pub struct Image {
     pub(crate) revision: u64,
+    /// The time of the last write, in ms since 1970. `None`: it is unknown.
+    pub(crate) written_ms: Option<u64>,
     pub(crate) incarnation: Incarnation,
     pub(crate) lineage: Lineage,
     pub(crate) sessions: Vec<SessionImage>,
@@ -154,6 +156,8 @@ pub(crate) enum Part {
         )]
         Vec<u8>,
     ),
+    /// The time of the last write, in ms since 1970. It is in the first chunk.
+    WrittenAt(u64),
 }
 
 impl Image {
@@ -217,6 +221,7 @@ impl Image {
         });
         let mut parts = std::iter::once(head)
             .chain(has_role.then_some(Part::Role(self.role)))
+            .chain(self.written_ms.map(Part::WrittenAt))
             .chain([Part::Lineage(Box::new(self.lineage.clone()))])
             .chain(sessions)
             .chain(self.interrupted.iter().copied().map(Part::Interrupted))

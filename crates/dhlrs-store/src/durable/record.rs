@@ -145,6 +145,26 @@ pub(crate) enum Record {
     MirroredOrigin(Option<Incarnation>),
     /// A fact of a replica that does not change its tree.
     Fact(LocalFact),
+    /// The time and the principal of the following writes in the same commit group. A replica has no such records.
+    Writer(Writer),
+}
+
+/// The time and the principal of a write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Writer {
+    /// In ms since 1970, by the clock of the node that has ordered the write.
+    pub(crate) wall_ms: u64,
+    /// As `KIND:NAME`. `None`: the node itself has written.
+    pub(crate) principal: Option<String>,
+}
+
+impl Writer {
+    pub(crate) const fn at(wall_ms: u64) -> Self {
+        Self {
+            wall_ms,
+            principal: None,
+        }
+    }
 }
 
 impl From<StoredKey> for Record {
@@ -293,6 +313,16 @@ impl Record {
             Self::Change { meta, .. } => Some(meta.revision),
             Self::Own(change) | Self::Replacing(change, _) => Some(change.meta.revision),
             Self::Merged { revision, .. } => Some(*revision),
+            _ => None,
+        }
+    }
+
+    /// Returns the time at which this node, or the leader, wrote the record, in ms since 1970. `None`: it has no time.
+    pub(crate) fn wall_ms(&self) -> Option<u64> {
+        match self {
+            Self::Writer(writer) => Some(writer.wall_ms),
+            Self::Own(change) | Self::Replacing(change, _) => Some(change.now_ms),
+            Self::Merged { now_ms, .. } => Some(*now_ms),
             _ => None,
         }
     }

@@ -164,11 +164,6 @@ impl Tickets {
         self.gathering.records.push(record);
     }
 
-    /// Counts bytes that travel with the records of the open commit group.
-    pub(crate) const fn count_bytes(&mut self, bytes: usize) {
-        self.gathering.record_bytes += bytes;
-    }
-
     /// Whether everything that was logged is on disk.
     pub(crate) fn is_idle(&self) -> bool {
         self.out.is_none() && self.gathering.is_empty()

@@ -10,6 +10,7 @@ use crate::config::Replication;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
 use crate::durable::image::{CheckpointRole, Part, parts};
 use crate::durable::lineage::Lineage;
+use crate::durable::record::Writer;
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
@@ -27,6 +28,8 @@ use crate::state::session::Sessions;
 #[derive(Debug, Default)]
 pub(crate) struct ImageReader {
     head: Option<(u64, Incarnation)>,
+    /// The time of the checkpoint's last write, in ms since 1970. `None`: it is unknown.
+    pub(crate) written_ms: Option<u64>,
     lineage: Lineage,
     sessions: Sessions,
     keys: Keys,
@@ -80,6 +83,7 @@ impl ImageReader {
                     self.nodes = Some(Restore::new(counters, Bag::SEED));
                 }
                 Part::Role(role) => self.role = role,
+                Part::WrittenAt(wall_ms) => self.written_ms = Some(wall_ms),
                 Part::Watches(piece) => {
                     let watches = self.watches.get_or_insert_default();
                     if self.wants_watches {
@@ -151,6 +155,7 @@ impl ImageReader {
                     StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error)
                 })?;
                 head.revision = revision;
+                head.writer = self.written_ms.map(Writer::at);
                 head.incarnation = Some(incarnation);
                 head.lineage = std::mem::take(&mut self.lineage);
                 head.keys = std::mem::take(&mut self.keys);

@@ -17,16 +17,8 @@ use crate::port::kept_log::LogSource;
 use crate::state::attribution_files::ReplicaAttributions;
 use crate::state::attributions::Origin;
 
-/// The writer of the write that is being executed.
-pub(super) enum Writer {
-    /// A replica records the principal and the reason of its events.
-    OfEvents(Origin),
-    /// Another store records the principal of the revision that follows this one. Its log has the reason.
-    AfterRevision(Arc<Principal>, u64),
-}
-
 impl Store {
-    /// Lets a store with a log hand the principals of its writes to the driver.
+    /// Lets a replica with a log hand the principals of its writes to the driver. Other kinds only read old files.
     pub fn keep_attributions(&mut self, source: Arc<dyn AttributionSource>) {
         self.state.attributions.source = Some(source);
     }
@@ -34,6 +26,19 @@ impl Store {
     /// Lets a replica read compacted history from the files of its log.
     pub fn use_kept_log(&mut self, source: Arc<dyn LogSource>) {
         self.state.kept_log = Some(source);
+    }
+
+    /// Returns the files from which a store that is not replicated reads its history. `None`: it has none yet.
+    #[must_use]
+    pub fn log_files(&self) -> Option<Arc<dyn LogSource>> {
+        let files = self.change_log.files.clone();
+        files.filter(|_| self.kind.replica().is_none())
+    }
+
+    /// Whether the store keeps its recent history without being asked to.
+    #[must_use]
+    pub const fn keeps_recent_history(&self) -> bool {
+        matches!(self.kind, Kind::Owned | Kind::Strong(_))
     }
 
     /// Sets whether a replica exchanges attributions with its neighbours. A request from `inviter` turns this on.
@@ -80,7 +85,7 @@ impl Store {
         &mut self,
         principal: Option<&Arc<Principal>>,
         request: &Request,
-    ) -> Option<Writer> {
+    ) -> Option<Origin> {
         let reason = match request {
             Request::Write(intent) => intent.reason.as_deref(),
             Request::Drafts(DraftsRequest::Apply { .. }) => Some(APPLY_REASON),
@@ -89,62 +94,45 @@ impl Store {
         self.begin_attribution(principal.cloned(), reason)
     }
 
-    /// The changes between this call and [`end_attribution`](Self::end_attribution) get this writer. `None`: nothing is
-    /// recorded.
+    /// The changes between this call and [`end_attribution`](Self::end_attribution) get this principal. Returns the
+    /// origin of a replica's events. `None`: they have none, or the store is not replicated.
     pub(super) fn begin_attribution(
         &mut self,
         principal: Option<Arc<Principal>>,
         reason: Option<&str>,
-    ) -> Option<Writer> {
+    ) -> Option<Origin> {
         let has_files = self.state.attributions.source.is_some();
         let Kind::Replicated(own) = &mut self.kind else {
-            let principal = principal.filter(|_| has_files || self.kind.strong().is_some())?;
-            return Some(Writer::AfterRevision(principal, self.state.head.revision));
+            self.state.attributions.principal = principal;
+            return None;
         };
         own.replica.appended = None;
         let is_kept = !self.state.config.logged || has_files;
-        (is_kept && (principal.is_some() || reason.is_some())).then(|| {
-            Writer::OfEvents(Origin {
-                principal,
-                reason: reason.map(str::to_owned),
-            })
+        (is_kept && (principal.is_some() || reason.is_some())).then(|| Origin {
+            principal,
+            reason: reason.map(str::to_owned),
         })
     }
 
-    pub(super) fn end_attribution(&mut self, now: Time, writer: Option<Writer>) {
-        let state = &mut self.state;
-        match writer {
-            Some(Writer::OfEvents(origin))
-                if let Some((first, last)) =
-                    self.kind.replica().and_then(|replica| replica.appended) =>
-            {
-                state.attributions.note(origin, first, last);
-                if !state.config.logged {
-                    state.attributions.keep_within_limit();
-                }
+    pub(super) fn end_attribution(&mut self, _: Time, origin: Option<Origin>) {
+        let attributions = &mut self.state.attributions;
+        attributions.principal = None;
+        if let Some(origin) = origin
+            && let Some((first, last)) = self.kind.replica().and_then(|replica| replica.appended)
+        {
+            attributions.note(origin, first, last);
+            if !self.state.config.logged {
+                attributions.keep_within_limit();
             }
-            Some(Writer::AfterRevision(principal, before)) if state.head.revision > before => {
-                let revision = state.head.revision_at(before + 1);
-                let bytes = state
-                    .attributions
-                    .note_revision(revision, &principal, now.wall_ms);
-                state.tickets.count_bytes(bytes);
-            }
-            _ => {}
         }
     }
 
     /// Takes the attributions of the commit group that was just sealed.
     pub(super) fn take_attributions(&mut self, with_checkpoint: bool) -> AttributionBatch {
-        let compacted_before = match self.kind.replica() {
-            _ if !with_checkpoint => None,
-            Some(replica) => compacted_before(replica),
-            None => Some(self.state.head.next_revision()),
-        };
+        let replica = self.kind.replica().filter(|_| with_checkpoint);
         AttributionBatch {
             spans: self.state.attributions.take_spans(),
-            compacted_before,
-            are_revisions: self.kind.replica().is_none(),
+            compacted_before: replica.and_then(compacted_before),
         }
     }
 }

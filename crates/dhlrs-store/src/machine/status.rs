@@ -98,6 +98,7 @@ impl Store {
             indexes: Vec::new(),
             delaying_compaction: Vec::new(),
             conflicts: None,
+            history: None,
             name: state.config.name.to_string(),
             authority: self.kind.name().to_string(),
             state: match &state.phase {

@@ -418,6 +418,7 @@ impl Store {
         let mut head = Head {
             bag: Bag::from(published.tree.clone()),
             revision: published.revision,
+            writer: self.state.head.writer.clone(),
             lineage: self.state.head.lineage.clone(),
             sessions: self.state.head.sessions.clone(),
             ..Head::default()

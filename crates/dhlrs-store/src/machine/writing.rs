@@ -118,6 +118,10 @@ impl Store {
             },
         };
         self.serving.waiting.resets.append(&mut judged.resets);
+        let makes_revision = matches!(judged.records[0], Some(Record::Change { .. }));
+        if makes_revision || judged.deadlines.is_some() {
+            self.state.log_writer(now.wall_ms, makes_revision);
+        }
         for record in judged
             .records
             .into_iter()

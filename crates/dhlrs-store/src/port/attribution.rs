@@ -1,4 +1,4 @@
-//! The principals of writes, which the driver keeps beside the log.
+//! The principals of a replica's writes, which the driver keeps beside the log.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -14,11 +14,9 @@ pub struct AttributionBatch {
     /// The timestamp before which the checkpoint of this batch has no attributed event. `None`: there is no
     /// checkpoint, or no event was compacted.
     pub compacted_before: Option<u64>,
-    /// Whether the store is not replicated, so that the spans are ranges of revisions.
-    pub are_revisions: bool,
 }
 
-/// Consecutive events, or revisions, that share one attribution.
+/// Consecutive events that share one attribution. The files of 0.1 also have spans of revisions.
 #[derive(Clone, Debug)]
 pub struct AttributedSpan {
     /// A hash of the feed's id, or the incarnation of the revisions.

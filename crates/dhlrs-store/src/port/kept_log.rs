@@ -1,5 +1,7 @@
 //! The files of a store's log, including files that the driver retains although a checkpoint covers them.
 
+pub(crate) mod start;
+
 use std::fmt;
 
 /// Provides access to the log files. The store reads them only inside a [`Work`](crate::Work). An error is a
@@ -23,9 +25,8 @@ pub enum LogPiece<'a> {
     /// A chunk of a checkpoint.
     Chunk(&'a [u8]),
     Record(&'a [u8]),
-    /// A committed group of a strong store: the two parts of [`StrongOutput::Propose`](crate::StrongOutput::Propose).
+    /// A committed group of a strong store: the records of [`StrongOutput::Propose`](crate::StrongOutput::Propose).
     Group {
         records: &'a [u8],
-        attributions: &'a [u8],
     },
 }

@@ -84,8 +84,6 @@ pub enum StrongOutput {
         lead: u64,
         /// The encoded records.
         records: Bytes,
-        /// The encoded principals and times of the revisions. The store does not depend on them.
-        attributions: Bytes,
     },
     /// Asks for [`StrongInput::Confirmed`]. At most one such request is in flight.
     Confirm {

@@ -1,24 +1,19 @@
-//! The principals and reasons of the writes that this node accepts, as spans of consecutive events or revisions.
+//! The principals and reasons of the writes that this node accepts, as spans of a replica's events, or for the log.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use dhlrs_codec::{self as codec, DecodeError};
 use dhlrs_feed::{EventDot, FeedId};
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{
-    ATTRIBUTION_BYTES_MAX, Attribution, HistoryCursor, Refusal, RefusalKind, Revision,
-};
+use dhlrs_wire::{ATTRIBUTION_BYTES_MAX, Attribution, HistoryCursor, Refusal, RefusalKind};
 
-use crate::durable::entry::{push_piece, split_piece};
+use crate::durable::record::Writer;
 use crate::port::attribution::{AttributedSpan, AttributionSource};
 
 /// The maximum number of spans that a store without a log keeps. At the limit, a new span replaces the oldest.
 const MEMORY_SPANS_MAX: usize = 16_384;
-/// The bytes of a packed span without its note.
-const PACKED_SPAN_BYTES: usize = 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Attributions {
@@ -32,6 +27,10 @@ pub(crate) struct Attributions {
     spans: VecDeque<AttributedSpan>,
     /// The newest span, with its caller and its last event.
     newest: Option<(Origin, EventDot, AttributedSpan)>,
+    /// The principal of the next revision, in a store that is not replicated. `None`: the node itself writes it.
+    pub(crate) principal: Option<Arc<Principal>>,
+    /// The commit group, the time and the principal of the last logged [`Writer`].
+    logged: Option<(u64, u64, Option<Arc<Principal>>)>,
 }
 
 /// The principal and the reason of a write. At least one of the two is set.
@@ -94,40 +93,23 @@ impl Attributions {
         self.newest = Some((origin, last.dot, span));
     }
 
-    /// Records the principal and the time of a revision. Returns the number of bytes that this adds to the packed spans.
-    pub(crate) fn note_revision(
+    /// Returns the writer to log before a write in the commit group `ticket`. `None`: the previous write of that group has
+    /// the same writer.
+    pub(crate) fn next_writer(
         &mut self,
-        revision: Revision,
-        principal: &Principal,
+        ticket: u64,
         wall_ms: u64,
-    ) -> usize {
-        let name = Attribution::new(Some(principal), None).principal;
-        let note = codec::encode(&(wall_ms, name), ATTRIBUTION_BYTES_MAX).unwrap_or_default();
-        let (feed, number) = (revision.incarnation.0, revision.number);
-        if let Some(open) = self.spans.back_mut()
-            && (open.feed, open.stamps.end() + 1, &*open.note) == (feed, number, &*note)
-        {
-            open.stamps = *open.stamps.start()..=number;
-            return 0;
+        makes_revision: bool,
+    ) -> Option<Writer> {
+        // The history lists only revisions, so the renewal of a TTL needs no principal.
+        let principal = self.principal.take_if(|_| makes_revision);
+        let next = (ticket, wall_ms, principal);
+        if self.logged.as_ref() == Some(&next) {
+            return None;
         }
-        let bytes = PACKED_SPAN_BYTES + note.len();
-        self.spans.push_back(AttributedSpan {
-            feed,
-            stamps: number..=number,
-            note: note.into(),
-            continues: false,
-        });
-        bytes
-    }
-
-    /// Takes the spans of a strong store's commit group. Each is a piece with its first and last revision, and its note.
-    pub(crate) fn take_packed(&mut self) -> Bytes {
-        let mut packed = Vec::new();
-        for span in self.spans.drain(..) {
-            let ends = [*span.stamps.start(), *span.stamps.end()].map(u64::to_le_bytes);
-            push_piece(&mut packed, &[ends.as_flattened(), &span.note].concat());
-        }
-        packed.into()
+        let principal = Attribution::new(next.2.as_deref(), None).principal;
+        self.logged = Some(next);
+        Some(Writer { wall_ms, principal })
     }
 
     pub(crate) fn find_in_memory(
@@ -155,27 +137,6 @@ impl Attributions {
     }
 }
 
-/// Drops the [packed spans](Attributions::take_packed) before a revision, and returns its note. `None`: it has no note.
-pub(crate) fn packed_note<'a>(packed: &mut &'a [u8], revision: u64) -> Option<&'a [u8]> {
-    loop {
-        let (span, rest) = split_piece(packed)?;
-        let (first, span) = span.split_first_chunk()?;
-        let (last, note) = span.split_first_chunk()?;
-        if revision <= u64::from_le_bytes(*last) {
-            return (u64::from_le_bytes(*first) <= revision).then_some(note);
-        }
-        *packed = rest;
-    }
-}
-
-/// Decodes the note of a revision: its time in ms since 1970, and its principal. `Ok(None)`: the note is empty.
-pub(crate) fn decoded_revision(note: &[u8]) -> Result<Option<(u64, Option<String>)>, DecodeError> {
-    if note.is_empty() {
-        return Ok(None);
-    }
-    codec::decode(note, ATTRIBUTION_BYTES_MAX).map(Some)
-}
-
 /// Decodes the note of events. An empty note is an empty attribution.
 pub(crate) fn decoded(note: &[u8]) -> Result<Attribution, Refusal> {
     if note.is_empty() {
@@ -201,13 +162,9 @@ mod tests {
     #[test]
     fn an_empty_note_has_no_principal_and_a_truncated_one_is_an_error() {
         assert_eq!(decoded(&[]).unwrap(), Attribution::default());
-        assert_eq!(decoded_revision(&[]).unwrap(), None);
 
-        let note = codec::encode(&(7_u64, Some("anna")), ATTRIBUTION_BYTES_MAX).unwrap();
-        let whole = decoded_revision(&note).unwrap();
-        assert_eq!(whole, Some((7, Some("anna".to_owned()))));
-        assert!(decoded_revision(&note[..3]).is_err());
-        let refusal = decoded(&note[1..3]).unwrap_err();
+        let note = codec::encode(&Some("anna"), ATTRIBUTION_BYTES_MAX).unwrap();
+        let refusal = decoded(&note[..3]).unwrap_err();
         assert_eq!(refusal.kind(), RefusalKind::Unavailable);
     }
 }

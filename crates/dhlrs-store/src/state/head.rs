@@ -10,7 +10,7 @@ use dhlrs_wire::{Incarnation, Revision};
 use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
 use crate::durable::lineage::{Lineage, MirroredOrigin};
-use crate::durable::record::{Record, SessionAnswer};
+use crate::durable::record::{Record, SessionAnswer, Writer};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::migrate;
 use crate::state::deadlines::Deadlines;
@@ -23,6 +23,8 @@ use crate::state::session::Sessions;
 pub(crate) struct Head {
     pub(crate) bag: Bag,
     pub(crate) revision: u64,
+    /// The writer of the last write. A checkpoint and a replica keep only its time. `None`: no record has a writer.
+    pub(crate) writer: Option<Writer>,
     /// The current incarnation of the log. `None`: the log has no record yet.
     pub(crate) incarnation: Option<Incarnation>,
     pub(crate) lineage: Lineage,
@@ -106,6 +108,13 @@ impl Head {
         }
     }
 
+    /// Takes the time of a record as that of the last write.
+    pub(crate) fn note_time_of(&mut self, record: &Record) {
+        if let Some(wall_ms) = record.wall_ms() {
+            self.writer = Some(Writer::at(wall_ms));
+        }
+    }
+
     pub(crate) fn cursors(&self) -> Cursors {
         Cursors {
             forwards: self.forwards.clone(),
@@ -161,6 +170,7 @@ impl Head {
                 };
                 return Ok(Some((changes, lost)));
             }
+            Record::Writer(writer) => self.writer = Some(writer),
             Record::Raised { revision } => self.revision = self.revision.max(revision),
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
@@ -257,6 +267,7 @@ impl Head {
     ) -> Image {
         Image {
             revision: self.revision,
+            written_ms: self.writer.as_ref().map(|writer| writer.wall_ms),
             incarnation: self.incarnation(),
             lineage: self.lineage.clone(),
             sessions: self.sessions.images().collect(),

@@ -1,14 +1,14 @@
-//! The spans of principals that a replica hands to its driver.
+//! The spans of principals that a replica hands to its driver, and the principals in the log of an owned store.
 
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_store::{AttributionSource, Recovered, RequestId, Store};
+use dhlrs_store::{AttributionSource, Config, Recovered, RequestId, Store};
 use dhlrs_store::{Input, Output, Turn};
 use dhlrs_wire::Request;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 
-use crate::bench::{intent, local, resolvers, set};
+use crate::bench::{config, intent, local, resolvers, set};
 use crate::mesh::replicated;
 
 #[derive(Debug)]
@@ -41,7 +41,11 @@ struct Driver {
 
 impl Driver {
     fn new() -> Self {
-        let mut store = Store::new(replicated(1, true), resolvers()).unwrap();
+        Self::of(replicated(1, true))
+    }
+
+    fn of(config: Config) -> Self {
+        let mut store = Store::new(config, resolvers()).unwrap();
         store.keep_attributions(Arc::new(Unread));
         let mut driver = Self {
             store,
@@ -130,6 +134,19 @@ fn no_span_continues_one_of_a_failed_ticket() {
     driver.recover();
     driver.write(Some("ines"));
     assert_eq!(driver.persist(), [false]);
+}
+
+#[test]
+fn an_owned_store_logs_a_principal_once_for_its_consecutive_writes_in_a_ticket() {
+    let mut driver = Driver::of(config(true));
+    // The first write is a ticket of its own.
+    for name in ["ines", "ines", "ines", "ines", "omar", "omar", "ines"] {
+        driver.write(Some(name));
+    }
+    assert_eq!(driver.persist(), [] as [bool; 0]);
+    let texts = driver.log.iter().map(|own| String::from_utf8_lossy(own));
+    let names = texts.filter_map(|text| Some(text.split_once("jwt:")?.1.to_owned()));
+    assert_eq!(Vec::from_iter(names), ["ines", "ines", "omar", "ines"]);
 }
 
 #[test]

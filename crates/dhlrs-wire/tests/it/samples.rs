@@ -339,6 +339,7 @@ fn status() -> Status {
         listen: vec!["ws://127.0.0.1:7001".to_owned()],
         transports: vec!["ws".to_owned(), "wss".to_owned()],
         stores: vec![StoreStatus {
+            history: None,
             name: "orders".to_owned(),
             authority: "owned".to_owned(),
             state: "open".to_owned(),

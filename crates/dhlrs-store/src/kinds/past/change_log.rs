@@ -14,11 +14,11 @@ use crate::config::Config;
 use crate::durable::entry::unpack;
 use crate::durable::record::Record;
 use crate::kinds::image::{ImageReader, Restored};
+use crate::migrate::revision_writer;
 use crate::port::attribution::AttributionSource;
 use crate::port::kept_log::{LogPiece, LogSource};
 use crate::port::replay::{LogReplay, ReplayCache, Replayed};
 use crate::state::attribution_files::SpanReader;
-use crate::state::attributions::{decoded_revision, packed_note};
 use crate::write::commit::Replay;
 
 /// The maximum memory in bytes of the changes that one replay keeps. Older changes need another replay.
@@ -31,7 +31,7 @@ const TREE_BYTES_PER_CHUNK_BYTE: u64 = 3;
 pub struct ChangeLogReader {
     pub store: StoreAddress,
     pub log: Arc<dyn LogSource>,
-    /// `None`: the log has the attributions, as in a strong store.
+    /// The principals and times that 0.1 has stored beside the log. `None`: there are none, as in a strong store.
     pub attributions: Option<Arc<dyn AttributionSource>>,
     /// The last committed revision. `None`: the last one in the files.
     pub revision_max: Option<u64>,
@@ -196,15 +196,12 @@ impl<'a> Pass<'a> {
                 self.image.push(chunk).map_err(unreadable)?;
                 Ok(true)
             }
-            LogPiece::Record(bytes) => {
-                self.apply(Record::decode(bytes).map_err(unreadable)?, &mut &[][..])
-            }
-            LogPiece::Group {
-                records,
-                mut attributions,
-            } => {
+            LogPiece::Record(bytes) => self.apply(Record::decode(bytes).map_err(unreadable)?),
+            LogPiece::Group { records } => {
+                // A group of 0.1 may have no writer.
+                self.image.restored(None).map_err(unreadable)?.head.writer = None;
                 for record in unpack(records).map_err(unreadable)? {
-                    if !self.apply(record, &mut attributions)? {
+                    if !self.apply(record)? {
                         return Ok(false);
                     }
                 }
@@ -213,7 +210,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    fn apply(&mut self, record: Record, packed: &mut &[u8]) -> Result<bool, Refusal> {
+    fn apply(&mut self, record: Record) -> Result<bool, Refusal> {
         let next = match record {
             Record::Raised { revision } => Some(revision),
             _ => record.changes_to(),
@@ -230,13 +227,16 @@ impl<'a> Pass<'a> {
             return Ok(true);
         };
         let (inside, tree_bytes) = (lost.inside(&changes, &head.bag), head.bag.memory_bytes());
-        let note = match &mut self.spans {
-            Some(spans) => spans.note(head.incarnation().0, head.revision)?,
-            None => packed_note(packed, head.revision),
+        let writer = match (&head.writer, &mut self.spans) {
+            (None, Some(spans)) => {
+                let note = spans.note(head.incarnation().0, head.revision)?;
+                revision_writer(note.unwrap_or_default()).map_err(unreadable)?
+            }
+            (writer, _) => writer.clone(),
         };
         let written_ms = changes.meta.stamp.map_or(0, |(wall_ms, _)| wall_ms);
-        let noted = decoded_revision(note.unwrap_or_default()).map_err(unreadable)?;
-        let (wall_ms, principal) = noted.unwrap_or((written_ms, None));
+        let (wall_ms, principal) =
+            writer.map_or((written_ms, None), |own| (own.wall_ms, own.principal));
         self.found.last_page.begins_ms.get_or_insert(wall_ms);
         self.latest_ms = self.latest_ms.max(Some(wall_ms));
         let (since_ms, until_ms) = self.request.times_ms;
