@@ -2,7 +2,6 @@
 
 pub(crate) mod access;
 mod access_check;
-mod access_push;
 mod access_removal;
 pub(crate) mod forward;
 pub(crate) mod invite;

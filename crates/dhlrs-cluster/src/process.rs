@@ -75,8 +75,7 @@ impl Process {
         self.shards().nth(place).unwrap_or(&self.first)
     }
 
-    /// Whether this member has yet to copy the cluster's access file. It is not ready until then, so that a rolling
-    /// replacement of disks always leaves a copy.
+    /// Whether this member has yet to catch up with the cluster's rights. It admits no listed key until then.
     pub(crate) fn awaits_rights(&self) -> bool {
         self.first.store.node().awaits_rights()
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Admission;
 use dhlrs_path::NodeName;
+use dhlrs_store::RightsStanding;
 use dhlrs_wire::access::{KeyLine, Permit, Principal, PrincipalKind};
 
 pub(crate) use limit::{Limit, is_for_any_replica};
@@ -19,7 +20,10 @@ pub(crate) use scope_filter::Sight;
 pub struct AccessList {
     keys: BTreeMap<PublicKey, Trust>,
     names: Vec<(NodeName, PublicKey)>,
-    is_provisional: bool,
+    /// How the member stands to the rights of its cluster. `None`: the list comes from an access file.
+    pub(crate) standing: Option<RightsStanding>,
+    /// Whether the list only stands in for rights with which a member has yet to catch up.
+    pub(crate) is_stand_in: bool,
 }
 
 /// The rights of a neighbour. They stay the same for a whole link session.
@@ -30,6 +34,8 @@ pub(crate) struct Trust {
     /// [only syncs](Self::only_syncs), it may also read and write everything, and vouches for the processes whose
     /// requests it relays.
     limit: Option<Arc<Limit>>,
+    /// Whether the neighbour is an admin of the access file of a member that has not caught up, and reads only the status.
+    pub(crate) only_reads_status: bool,
 }
 
 impl AccessList {
@@ -56,11 +62,27 @@ impl AccessList {
         list
     }
 
-    /// Sets whether the list only stands in for an access file that a member has yet to copy.
-    #[must_use]
-    pub const fn provisional(mut self, is_provisional: bool) -> Self {
-        self.is_provisional = is_provisional;
-        self
+    /// Returns the list of a member that has yet to catch up with the rights of its cluster. The admins of its access file
+    /// may read the status, and all other keys must connect again later.
+    pub fn stand_in<'a>(lines: impl IntoIterator<Item = &'a KeyLine>) -> Self {
+        Self {
+            is_stand_in: true,
+            ..Self::new(lines)
+        }
+    }
+
+    /// Takes all rights from a stand-in, except that its admins read the status.
+    pub(crate) fn restrict_stand_in(&mut self) {
+        if !self.is_stand_in {
+            return;
+        }
+        self.keys.retain(|_, trust| trust.principal.is_admin());
+        for (key, trust) in &mut self.keys {
+            *trust = Trust {
+                only_reads_status: true,
+                ..Trust::none(key)
+            };
+        }
     }
 
     /// Makes the key of the node's user an admin if the list has none, so that nobody is locked out.
@@ -82,16 +104,30 @@ impl AccessList {
         self.keys.get(key)
     }
 
-    pub(crate) fn add_to(&self, admission: &mut Admission) {
+    /// Whether the list may lack a removal that the leader has, so that it admits no new link.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.standing == Some(RightsStanding::CatchingUp)
+    }
+
+    /// Adds everything except the keys.
+    pub(crate) fn restrict(&self, admission: &mut Admission) {
         admission.require_key();
-        if self.is_provisional {
+        if self.is_stand_in
+            || self
+                .standing
+                .is_some_and(|own| own != RightsStanding::Current)
+        {
             admission.mark_provisional();
-        }
-        for key in self.keys.keys() {
-            admission.list(*key);
         }
         for (name, key) in &self.names {
             admission.reserve(name.clone(), *key);
+        }
+    }
+
+    pub(crate) fn add_to(&self, admission: &mut Admission) {
+        self.restrict(admission);
+        for key in self.keys.keys() {
+            admission.list(*key);
         }
     }
 }
@@ -105,7 +141,11 @@ impl Trust {
                 names,
             })
         });
-        Self { principal, limit }
+        Self {
+            principal,
+            limit,
+            only_reads_status: false,
+        }
     }
 
     /// Returns the rights of a key that is not listed in the access file.
@@ -135,8 +175,12 @@ impl Trust {
 
     /// Returns the rights that are compared to decide whether a link session must end. For an admin, an additional line
     /// in the access file changes nothing.
-    pub(crate) fn rights(&self) -> (bool, Option<&Arc<Limit>>) {
-        (self.principal.is_admin(), self.limit())
+    pub(crate) fn rights(&self) -> (bool, bool, Option<&Arc<Limit>>) {
+        (
+            self.principal.is_admin(),
+            self.only_reads_status,
+            self.limit(),
+        )
     }
 
     pub(crate) const fn limit(&self) -> Option<&Arc<Limit>> {

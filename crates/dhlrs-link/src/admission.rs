@@ -46,7 +46,7 @@ pub struct Admission {
     requires_key: bool,
     /// A key that everybody can derive, so that it counts only from a process of this user.
     derivable: Option<PublicKey>,
-    /// Whether the access file is still to come, so that an unlisted key may be listed soon.
+    /// Whether newer rights may be on their way, so that an unlisted key may be listed soon.
     pub(crate) is_provisional: bool,
 }
 

@@ -181,7 +181,7 @@ impl Links {
         // A client gives up after a denial.
         Refusal::new(
             EndingKind::Done,
-            "this member admits only the cluster's key until it has copied the cluster's access file",
+            "this member has not caught up with the rights of its cluster",
         )
     }
 

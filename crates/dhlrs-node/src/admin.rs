@@ -2,45 +2,37 @@
 
 pub(crate) mod access_copy;
 pub(crate) mod access_file;
-mod access_text;
+pub(crate) mod access_source;
+pub(crate) mod access_text;
 pub(crate) mod attributions;
-mod comparison;
+pub(crate) mod cluster_rights;
 pub(crate) mod file_watch;
-mod first_copy;
 pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod kept_options;
-pub(crate) mod lines_by_key;
-mod members;
 pub(crate) mod memory;
 mod notes;
 pub(crate) mod old_copies;
 mod removals;
-mod round;
+pub(crate) mod rights;
 pub(crate) mod stores;
-
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_engine::Input;
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{
-    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, KeyRights, Permit,
-    PermitPlace, Welcome,
+    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, Permit, PermitPlace,
+    Welcome,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use crate::admin::access_file::{AccessFile, wall_time};
-use crate::admin::comparison::Comparison;
 use crate::admin::file_watch::FileChange;
 use crate::admin::kept_options::{Kept, KeptOptions};
-use crate::admin::members::{Update, Updated};
-use crate::admin::round::Round;
+use crate::admin::rights::Rights;
 use crate::admin::stores::RunningStores;
 use crate::api::attachments::fetcher::Fetcher;
 use crate::api::node_handle::NodeHandle;
@@ -50,171 +42,113 @@ use crate::error::Error;
 use crate::mailbox::command::{AdminCall, Command};
 use crate::supervisor::{self, Tasks};
 
-/// The maximum number of queued admin requests, and of edits that wait for other members.
+/// The maximum number of queued admin requests, and of requests that wait for the cluster.
 pub(crate) const ADMIN_CALLS_MAX: usize = 256;
-/// How long a request waits for the access file of a new member. It is shorter than the timeout of another member's edit.
-const DEFERRAL_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The task that executes admin requests one at a time, and reloads the access file when it changes.
 pub(crate) struct Administration {
     stores: RunningStores,
-    file: Option<AccessFile>,
-    /// These edits run in separate tasks, because two members may call each other at the same time. A task returns
-    /// the id of the request that waits for it, if there is one.
-    edits_at_members: JoinSet<Option<(u64, Updated)>>,
-    /// The requests that wait for the access file, each with its time of arrival. At most [`ADMIN_CALLS_MAX`].
-    deferred: Vec<(Instant, AdminCall)>,
+    /// `None`: the node has no access file.
+    rights: Option<Rights>,
+    /// The requests that wait for the cluster. They have separate tasks, because two members may call each other at the
+    /// same time. A task returns its request if that has yet to be executed.
+    waiting: JoinSet<Option<AdminCall>>,
     kept: KeptOptions,
     /// A task for each store that an admin has told to fetch all attachments.
     fetchers: Tasks,
 }
 
 impl Administration {
-    pub(crate) fn new(stores: RunningStores, file: Option<AccessFile>, kept: KeptOptions) -> Self {
+    pub(crate) fn new(stores: RunningStores, rights: Option<Rights>, kept: KeptOptions) -> Self {
         Self {
             fetchers: Tasks::new(&stores.node.shared.supervisor),
             stores,
-            file,
-            edits_at_members: JoinSet::new(),
-            deferred: Vec::new(),
+            rights,
+            waiting: JoinSet::new(),
             kept,
         }
     }
 
     pub(crate) async fn run(mut self, mut calls: mpsc::Receiver<AdminCall>) {
         let mut reloads = self.stores.node.shared.reloads.subscribe();
-        if let Some(file) = &self.file {
-            notes::warn_of_lacking_stores(&self.stores.node, file.lines());
+        if let Some(rights @ Rights::File(_)) = &self.rights {
+            notes::warn_of_lacking_stores(&self.stores.node, rights.lines());
         }
-        let mut comparison = Comparison::start(self.stores.node.clone(), self.file.as_ref());
         loop {
             tokio::select! {
-                call = calls.recv(), if self.edits_at_members.len() < ADMIN_CALLS_MAX => match call {
-                    Some(call) if self.defers(&call.request) => self.deferred.push((Instant::now(), call)),
-                    Some(call) => self.serve(call).await,
+                call = calls.recv(), if self.waiting.len() < ADMIN_CALLS_MAX => match call {
+                    Some(call) => self.take(call).await,
                     None => return,
                 },
-                change = next_change(self.file.as_mut(), &mut reloads) => self.reload(change).await,
-                Some(round) = comparison.answers() => self.compare(&mut comparison, round).await,
-                Some(ended) = self.edits_at_members.join_next() => if let Some((id, updated)) = supervisor::joined(ended).flatten() {
-                    self.answer_update(id, updated).await;
+                change = next_change(self.rights.as_mut(), &mut reloads) => self.reload(change).await,
+                Some(ended) = self.waiting.join_next() => if let Some(call) = supervisor::joined(ended).flatten() {
+                    self.serve(call).await;
                 },
             }
         }
     }
 
-    /// A cluster accepts writes a moment before its new members have their files, and a script may not wait for these.
-    fn defers(&self, request: &AdminRequest) -> bool {
-        use AdminRequest::{Edit, Invite, List, Push};
+    async fn take(&mut self, call: AdminCall) {
+        use AdminRequest::{Edit, Invite, List};
 
-        self.stores.node.awaits_rights()
-            && self.deferred.len() < ADMIN_CALLS_MAX
-            && matches!(request, List | Edit { .. } | Invite { .. } | Push)
-    }
-
-    async fn compare(&mut self, comparison: &mut Comparison, round: Round) {
-        let Some(file) = &mut self.file else {
-            return;
+        let Some(Rights::Cluster(member)) = &mut self.rights else {
+            return self.serve(call).await;
         };
-        let before = file.digest_in_force();
-        comparison.conclude(file, round).await;
-        let (node, is_awaited) = (&self.stores.node, file.is_awaited);
-        if file.digest_in_force() != before || node.awaits_rights() != is_awaited {
-            send(node, vec![Input::Access(file.list())]).await;
-            node.shared
-                .awaits_rights
-                .store(is_awaited, Ordering::Relaxed);
-        }
-        let due = self
-            .deferred
-            .partition_point(|(since, _)| !is_awaited || since.elapsed() >= DEFERRAL_TIME_MAX);
-        for (_, call) in Vec::from_iter(self.deferred.drain(..due)) {
+        if let Some(answering) = member.answer(&call.request) {
+            let node = self.stores.node.clone();
+            self.waiting.spawn(async move {
+                send(&node, vec![answer(call.id, answering.await)]).await;
+                None
+            });
+        } else if matches!(*call.request, List | Edit(_) | Invite { .. }) && !member.refresh() {
+            let catching_up = member.catch_up();
+            self.waiting.spawn(async move {
+                catching_up.await;
+                Some(call)
+            });
+        } else {
             self.serve(call).await;
         }
     }
 
-    /// Takes over the removal counts of a push before it answers. Otherwise a later comparison would mistake them for
-    /// missed removals, and drop the rights that this member has added since.
-    async fn answer_update(&mut self, id: u64, Updated { change, pushed }: Updated) {
-        let result = Ok(AdminReply::Edited(change));
-        let mut inputs = vec![Input::Administered { id, result }];
-        if let Some(file) = self.file.as_mut().filter(|_| !pushed.is_empty()) {
-            for (member, rights) in pushed {
-                // The next comparison reports a file that cannot be written.
-                let author = format!("the member {member}");
-                let _ = file.take_removals(&author, &rights).await;
-            }
-            inputs.push(Input::Access(file.list()));
-        }
-        send(&self.stores.node, inputs).await;
-    }
-
     async fn reload(&mut self, change: Option<FileChange>) {
-        let (Some(file), node) = (&mut self.file, &self.stores.node) else {
+        let (Some(Rights::File(file)), node) = (&mut self.rights, &self.stores.node) else {
             return;
         };
         if change.is_some() {
             let outcome = file.reload().await;
-            notes::warn_of_lacking_stores(node, file.lines());
+            notes::warn_of_lacking_stores(node, file.text.lines());
             file.watch.report(node, outcome).await;
         }
         send(node, vec![Input::Access(file.list())]).await;
     }
 
-    async fn serve(
-        &mut self,
-        AdminCall {
-            id,
-            caller,
-            request,
-        }: AdminCall,
-    ) {
-        let node = self.stores.node.clone();
-        let result = self.execute(caller, (*request).clone()).await;
-        let result = result.map_err(|error| refusal_of(&error));
+    async fn serve(&mut self, call: AdminCall) {
+        use AdminRequest::{Edit, Enrol, EnrolAgain, Invite};
+
+        let (node, id) = (self.stores.node.clone(), call.id);
         let may_edit = matches!(
-            *request,
-            AdminRequest::Edit { .. }
-                | AdminRequest::Invite { .. }
-                | AdminRequest::Enrol { .. }
-                | AdminRequest::EnrolAgain { .. }
-                | AdminRequest::Rights { unless: None }
-                | AdminRequest::Push
-                | AdminRequest::Replace(_)
+            *call.request,
+            Edit(_) | Invite { .. } | Enrol { .. } | EnrolAgain { .. }
         );
-        let access = self
-            .file
-            .as_ref()
-            .filter(|_| may_edit)
-            .map(|file| Input::Access(file.list()));
-        let update = match (*request, &self.file) {
-            (
-                AdminRequest::Edit {
-                    edit,
-                    at_all_members,
-                },
-                _,
-            ) => at_all_members.then_some(Update::Edit(edit)),
-            (AdminRequest::Push, Some(file)) => Some(Update::Replace(file.text.rights())),
-            _ => None,
-        };
-        match (update, result) {
-            (Some(update), Ok(AdminReply::Edited(change))) if node.shared.any.is_some() => {
-                send(&node, Vec::from_iter(access)).await;
-                self.edits_at_members
-                    .spawn(async move { Some((id, members::update(&node, update, change).await)) });
-            }
+        let mut result = self.execute(call.caller, *call.request).await;
+        match self.rights.as_ref().filter(|_| may_edit) {
             // Send the answer first, because the change may close the caller's link.
-            (_, result) => {
-                send(
-                    &node,
-                    [Input::Administered { id, result }]
-                        .into_iter()
-                        .chain(access)
-                        .collect(),
-                )
-                .await
+            Some(Rights::File(file)) => {
+                send(&node, vec![answer(id, result), Input::Access(file.list())]).await;
             }
+            Some(Rights::Cluster(member)) if result.is_ok() => {
+                let spreading = member.spread(node.clone());
+                self.waiting.spawn(async move {
+                    let members = spreading.await;
+                    if let Ok(AdminReply::Edited(change)) = &mut result {
+                        change.members = members;
+                    }
+                    send(&node, vec![answer(id, result)]).await;
+                    None
+                });
+            }
+            _ => send(&node, vec![answer(id, result)]).await,
         }
     }
 
@@ -231,8 +165,8 @@ impl Administration {
             AdminRequest::UnmetLines { name } => {
                 AdminReply::UnmetLines(self.stores.node.unmet_lines(&name).await)
             }
-            AdminRequest::List => AdminReply::Lines(self.file()?.lines().cloned().collect()),
-            AdminRequest::Edit { edit, .. } => AdminReply::Edited(self.edit(caller, edit).await?),
+            AdminRequest::List => AdminReply::Lines(self.rights()?.lines().cloned().collect()),
+            AdminRequest::Edit(edit) => AdminReply::Edited(self.edit(caller, edit).await?),
             AdminRequest::AddReplica {
                 name,
                 root,
@@ -295,65 +229,13 @@ impl Administration {
                 self.stores.retire(caller).await?;
                 AdminReply::Edited(AccessChange::default())
             }
-            AdminRequest::Rights { unless } => {
-                let file = self.file()?;
-                if unless.is_none() && file.is_member {
-                    // The preview of a push must show the lines that the push sends. The push reports an invalid file.
-                    let _ = file.reload().await;
-                }
-                AdminReply::Rights((unless != Some(file.digest)).then(|| file.text.rights()))
+            AdminRequest::Rights => AdminReply::Rights(self.rights()?.text().rights()),
+            AdminRequest::OwnFile | AdminRequest::AwaitRights { .. } => {
+                self.rights()?;
+                let message = "the node is not a member of a cluster";
+                return Err(Refusal::new(RefusalKind::Invalid, message).into());
             }
-            AdminRequest::Push => AdminReply::Edited(self.prepare_push(caller).await?),
-            AdminRequest::Replace(rights) => AdminReply::Edited(self.replace(rights).await?),
         })
-    }
-
-    async fn replace(&mut self, rights: KeyRights) -> Result<AccessChange, Error> {
-        const AUTHOR: &str = "a push from another member";
-
-        let awaited = self.file.as_mut().filter(|file| file.is_awaited);
-        let is_new = awaited.is_some();
-        if let Some(file) = awaited {
-            let installed = file.install(AUTHOR, Some(rights.clone())).await;
-            installed.map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
-        }
-        let editing = self.file()?.edit(AUTHOR, move |text| {
-            let before = text.rights();
-            text.replace(&rights);
-            Ok(lines_by_key::lost_by_push(&before, &text.rights()))
-        });
-        let (lost, has_changed) = editing.await?;
-        let mut change = AccessChange {
-            has_changed: has_changed || is_new,
-            ..AccessChange::default()
-        };
-        for line in lost {
-            self.trim_grants(line.key, &line.permit.places, &mut change)
-                .await?;
-        }
-        Ok(change)
-    }
-
-    /// Rereads the access file first, because a push often comes right after a manual edit.
-    async fn prepare_push(&mut self, caller: PublicKey) -> Result<AccessChange, Refusal> {
-        let invalid = |why: String| Refusal::new(RefusalKind::Invalid, why);
-        if !self.file()?.is_member {
-            return Err(invalid(format!(
-                "{} is not a member of a cluster",
-                self.stores.node.name()
-            )));
-        }
-        self.file()?.reload().await.map_err(invalid)?;
-        if self.file()?.text.rights().lines.is_empty() {
-            return Err(invalid(format!(
-                "the access file of {} lists no key, so pushing it would remove all keys from the other members: \
-                 push from another member, or remove keys with `dhlrs access rm`",
-                self.stores.node.name()
-            )));
-        }
-        let admin = self.name_of(caller)?;
-        tracing::info!(target: "dhlrs::access", "{admin} pushes the access file to the other members");
-        Ok(AccessChange::default())
     }
 
     async fn edit(&mut self, caller: PublicKey, edit: AccessEdit) -> Result<AccessChange, Error> {
@@ -362,7 +244,7 @@ impl Administration {
             self.check_final_removal(holder, places).await?;
         }
         let admin = self.name_of(caller)?;
-        let editing = self.file()?.edit(&admin, move |text| match &edit {
+        let editing = self.rights()?.edit(&admin, move |text| match &edit {
             AccessEdit::Add { holder, permits } => {
                 text.add(holder, permits).map(|()| Default::default())
             }
@@ -375,7 +257,7 @@ impl Administration {
         } = &asked
             && narrowed.is_empty()
         {
-            narrowed.extend(self.file()?.text.rights().former_key(name));
+            narrowed.extend(self.rights()?.text().rights().former_key(name));
         }
         let mut change = AccessChange {
             has_changed,
@@ -383,7 +265,7 @@ impl Administration {
         };
         if has_changed {
             change.notes =
-                notes::of_edit(&self.stores.clone(), self.file()?, caller, &asked).await?;
+                notes::of_edit(&self.stores.clone(), self.rights()?, caller, &asked).await?;
         }
         if let AccessEdit::Remove { places, .. } = &asked {
             for key in narrowed {
@@ -400,7 +282,7 @@ impl Administration {
         places: &[PermitPlace],
     ) -> Result<(), Error> {
         let stores = self.stores.clone();
-        let text = &self.file()?.text;
+        let text = self.rights()?.text();
         let Some(scope) = text.unnamed_last_scope(holder, places) else {
             return Ok(());
         };
@@ -424,7 +306,7 @@ impl Administration {
         change: &mut AccessChange,
     ) -> Result<(), Error> {
         let lines = self.lines_of(key)?;
-        if lines.is_empty() && self.file()?.is_unlimited(key) {
+        if lines.is_empty() && self.rights()?.source().unlimited.contains(&key) {
             return Ok(());
         }
         let is_everywhere = places.is_empty() || lines.is_empty() && change.has_changed;
@@ -488,7 +370,7 @@ impl Administration {
         valid_ms: u64,
     ) -> Result<Timestamp, Error> {
         let is_listed = self
-            .file()?
+            .rights()?
             .lines()
             .any(|line| line.name.as_ref() == Some(&name) && line.invited_until.is_none());
         let shared = &self.stores.node.shared;
@@ -514,7 +396,7 @@ impl Administration {
             .div_ceil(1_000);
         let until = Timestamp::from_ms(until_s.saturating_mul(1_000));
         let admin = self.name_of(caller)?;
-        self.file()?
+        self.rights()?
             .edit(&admin, move |text| text.invite(key, &name, until, &permits))
             .await?;
         Ok(until)
@@ -528,8 +410,8 @@ impl Administration {
         old_key: PublicKey,
     ) -> Result<(), Error> {
         // Any listed key can send this request, so check the invitation before doing disk IO.
-        self.file()?.text.check_invited(invitation)?;
-        let offered: Vec<KeyLine> = self.file()?.text.of_key(invitation).cloned().collect();
+        self.rights()?.text().check_invited(invitation)?;
+        let offered: Vec<KeyLine> = self.rights()?.text().of_key(invitation).cloned().collect();
         if let Some(store) = self.stores.revoked_in(key, &offered).await? {
             let message = format!(
                 "the key of this data directory is revoked permanently in {store}: join with an empty directory"
@@ -537,35 +419,22 @@ impl Administration {
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
         // Try the enrolment on a copy of the access text first, so that a refused enrolment changes no control log.
-        self.file()?.text.clone().enrol(invitation, key, old_key)?;
+        self.rights()?
+            .text()
+            .clone()
+            .enrol(invitation, key, old_key)?;
         self.stores.pass_forks(key, &offered).await?;
         if old_key != key {
             self.stores.retire(old_key).await?;
         }
-        self.file()?
+        self.rights()?
             .edit("the use of an invitation", move |text| {
                 text.enrol(invitation, key, old_key)
             })
             .await?;
         // The invitation may have replaced wider rights of this key.
         self.trim_grants(key, &[], &mut AccessChange::default())
-            .await?;
-        let (node, lines) = (self.stores.node.clone(), self.lines_of(key)?);
-        let holder = Holder::Key(key, lines.iter().find_map(|line| line.name.clone()));
-        let permits = lines.into_iter().map(|line| line.permit).collect();
-        // A member refuses to give the name to the new key while the old key still uses that name.
-        let removal = (old_key != key).then(|| AccessEdit::Remove {
-            holder: Holder::Key(old_key, None),
-            places: Vec::new(),
-        });
-        let addition = AccessEdit::Add { holder, permits };
-        self.edits_at_members.spawn(async move {
-            for edit in removal.into_iter().chain([addition]) {
-                members::update(&node, Update::Edit(edit), AccessChange::default()).await;
-            }
-            None
-        });
-        Ok(())
+            .await
     }
 
     async fn welcome(&mut self, key: PublicKey) -> Result<AdminReply, Error> {
@@ -573,8 +442,8 @@ impl Administration {
         if lines.is_empty() {
             // An unused invitation learns only its name, so that a replica of another name can leave it unused.
             let name = self
-                .file()?
-                .text
+                .rights()?
+                .text()
                 .of_key(key)
                 .find_map(|line| line.name.clone());
             if name.is_none() {
@@ -596,8 +465,8 @@ impl Administration {
     /// Returns the name under which an admin appears in log messages.
     fn name_of(&mut self, key: PublicKey) -> Result<String, Refusal> {
         let name = self
-            .file()?
-            .text
+            .rights()?
+            .text()
             .of_key(key)
             .find_map(|line| line.name.clone());
         Ok(name.map_or_else(|| format!("key {key}"), |name| format!("key {name}")))
@@ -605,46 +474,48 @@ impl Administration {
 
     fn lines_of(&mut self, key: PublicKey) -> Result<Vec<KeyLine>, Refusal> {
         Ok(self
-            .file()?
-            .text
+            .rights()?
+            .text()
             .of_key(key)
             .filter(|line| line.invited_until.is_none())
             .cloned()
             .collect())
     }
 
-    fn file(&mut self) -> Result<&mut AccessFile, Refusal> {
+    fn rights(&mut self) -> Result<&mut Rights, Refusal> {
         let name = self.stores.node.name();
-        match &mut self.file {
-            // The other members tell these two cases apart by their kinds.
-            Some(file) if file.is_awaited => Err(Refusal::new(
-                RefusalKind::Missing,
-                format!(
-                    "{name} has not copied the cluster's access file yet: wait until this member is ready"
-                ),
-            )),
-            Some(file) => Ok(file),
-            None => Err(Refusal::new(
-                RefusalKind::Invalid,
-                format!("{name} has no access file: start it with --access FILE"),
-            )),
+        let Some(rights) = &mut self.rights else {
+            let message = format!("{name} has no access file: start it with --access FILE");
+            return Err(Refusal::new(RefusalKind::Invalid, message));
+        };
+        if let Rights::Cluster(member) = rights
+            && !member.refresh()
+        {
+            let message = format!(
+                "{name} has not caught up with the rights of its cluster: wait until this member is ready"
+            );
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
+        Ok(rights)
     }
 }
 
-/// Waits for the next change of the access file. Returns `None` if an invitation expires first.
+/// Waits for the next change of the access file of a node outside a cluster. Returns `None` if an invitation expires first.
 async fn next_change(
-    file: Option<&mut AccessFile>,
+    rights: Option<&mut Rights>,
     reloads: &mut watch::Receiver<()>,
 ) -> Option<FileChange> {
-    let Some(file) = file else {
+    let Some(Rights::File(file)) = rights else {
         return std::future::pending().await;
     };
-    let expiry = file.lines().filter_map(|line| line.invited_until).min();
-    let left = expiry.map_or(Duration::MAX, |until| {
-        Duration::from_nanos(until.as_ns().abs_diff(wall_time().as_ns()))
-    });
-    timeout(left, file.watch.next(reloads)).await.ok()
+    timeout(file.text.time_to_expiry(), file.watch.next(reloads))
+        .await
+        .ok()
+}
+
+fn answer(id: u64, result: Result<AdminReply, Error>) -> Input {
+    let result = result.map_err(|error| refusal_of(&error));
+    Input::Administered { id, result }
 }
 
 async fn send(node: &NodeHandle, inputs: Vec<Input>) {
@@ -653,6 +524,11 @@ async fn send(node: &NodeHandle, inputs: Vec<Input>) {
 }
 
 fn refusal_of(error: &Error) -> Refusal {
-    Refusal::new(error.refusal().unwrap_or(RefusalKind::Unavailable), error)
-        .with_cause(error.refusal_cause())
+    let refusal = Refusal::new(error.refusal().unwrap_or(RefusalKind::Unavailable), error)
+        .with_cause(error.refusal_cause());
+    if error.outcome_unknown() {
+        refusal.with_unknown_outcome()
+    } else {
+        refusal
+    }
 }

@@ -59,8 +59,6 @@ pub use dhlrs_store::{
 
 #[doc(hidden)]
 pub use admin::file_watch::{FileChange, FileWatch};
-#[doc(hidden)]
-pub use admin::lines_by_key::{lost_by_push, rights_differ};
 pub use api::attachments::attach::{AttachBuilder, AttachTo, Attached, UploadOnly};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::missing::MissingAttachmentsBuilder;

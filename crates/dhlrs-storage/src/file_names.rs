@@ -19,8 +19,10 @@ pub const LISTED_KEYS: &str = "listed-keys";
 /// The name prefix of the files that list the nodes heard in a radio mesh. Backups omit these
 /// files, because announces repopulate them.
 pub const MESH_PREFIX: &str = "mesh-";
-/// The last valid content of the access file. A backup stores this file under the name [`ACCESS_BACKUP`].
+/// The last valid content of the access file, or the rights of a member's cluster. A backup stores this file under the name [`ACCESS_BACKUP`].
 pub const ACCESS_COPY: &str = "access-copy";
+/// The content of a member's access file whose edits are in the log of its cluster.
+pub const ACCESS_SEEN: &str = "access-seen";
 /// The access file in a backup, until a node starts from that backup.
 pub const ACCESS_BACKUP: &str = "access-backup";
 /// The name given to a backup's access file if the node already had another access file at start-up.
@@ -45,13 +47,14 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 10] = [
+pub const NODE_FILES: [&str; 11] = [
     IDENTITY,
     NAMES,
     ROSTER,
     JOINED,
     KNOWN_KEYS,
     ACCESS_COPY,
+    ACCESS_SEEN,
     ACCESS_BACKUP,
     ACCESS_UNUSED,
     SETUP,

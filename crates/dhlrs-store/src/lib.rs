@@ -111,7 +111,7 @@ pub use port::kept_log::{LogPiece, LogSource};
 pub use port::memory::{Footprint, MemoryPressure, MemoryState};
 pub use port::provenance::Upstream;
 pub use port::replay::ReplayCache;
-pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
+pub use port::strong::{GroupFacts, RightsStanding, RightsView, Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
 pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn};
 pub use request::{Caller, ErrandId, RequestId};

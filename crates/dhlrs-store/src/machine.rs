@@ -23,6 +23,7 @@ mod questions;
 mod recover;
 pub(crate) mod replica_status;
 mod requests;
+mod rights;
 mod searches;
 mod sources;
 mod status;

@@ -2,6 +2,7 @@
 //! `docs/reference/security.md` for the rules.
 
 mod admin;
+mod cluster_rights;
 mod invitation;
 mod key_line;
 mod permit;
@@ -11,6 +12,7 @@ mod rights;
 pub use admin::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, JoinedStore, MemberOutcome, Welcome,
 };
+pub use cluster_rights::{ClusterRights, RIGHTS_BYTES_MAX, RIGHTS_CHANGE_BYTES_MAX, RightsChange};
 pub use invitation::{INVITATION_URLS_MAX, Invitation};
 pub use key_line::{Holder, KeyLine, holder_name};
 pub use permit::{Permit, PermitPlace, Right, words_of_lines};

@@ -103,12 +103,20 @@ pub struct ClaimedPrincipal {
     principal: Option<(PrincipalKind, String)>,
     /// Whether the principal may write the whole store, which checks take into account.
     writes_whole: bool,
+    /// The version of the cluster's rights by which the member has admitted the caller. `None`: they do not concern the caller.
+    rights_version: Option<u64>,
 }
 
 impl ClaimedPrincipal {
     #[must_use]
-    pub fn new(principal: Option<&Principal>, store: &StoreName) -> Self {
+    pub fn new(
+        principal: Option<&Principal>,
+        store: &StoreName,
+        rights_version: Option<u64>,
+    ) -> Self {
+        let is_listed = principal.is_some_and(|principal| principal.kind() == PrincipalKind::Key);
         Self {
+            rights_version: rights_version.filter(|_| is_listed),
             writes_whole: principal.is_some_and(|principal| principal.writes_whole(store)),
             principal: principal.map(|principal| {
                 // One more character shows the receiver that the name is cut.
@@ -116,6 +124,12 @@ impl ClaimedPrincipal {
                 (principal.kind(), principal.name()[..end].to_owned())
             }),
         }
+    }
+
+    /// Whether the member has admitted the caller by rights that are older than this version.
+    #[must_use]
+    pub fn predates(&self, rights_version: u64) -> bool {
+        self.rights_version.is_some_and(|own| own < rights_version)
     }
 
     /// Returns the principal. Its permits say only whether it may write the whole store.

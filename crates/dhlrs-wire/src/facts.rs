@@ -31,7 +31,9 @@ impl Request {
                 AdminRequest::List
                 | AdminRequest::Welcome
                 | AdminRequest::Principals { .. }
-                | AdminRequest::Rights { .. }
+                | AdminRequest::Rights
+                | AdminRequest::OwnFile
+                | AdminRequest::AwaitRights { .. }
                 | AdminRequest::UnmetLines { .. } => (Process, Reads, NoPath),
                 _ => (Process, Maintains, NoPath),
             },
@@ -71,6 +73,8 @@ impl Request {
             Self::IsReplica => (Store, Reads, NoPath),
             Self::Gap(notice) => (Store, Writes, Subtree(&notice.path)),
             Self::Feeds { .. } => (Store, Reads, NoPath),
+            Self::Rights(None) => (Store, Reads, WholeStore),
+            Self::Rights(Some(_)) => (Store, Repairs, WholeStore),
             Self::Checkpoint => (Store, Reads, WholeStore),
             Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
                 (Store, Reads, WholeStore)
@@ -134,7 +138,7 @@ pub enum RequestEffect {
     /// The request applies or deletes drafts, deletes attachments, drains a member, accepts the source of a mirror, or
     /// changes the configuration of a process.
     Maintains,
-    /// The request repairs or dismisses the gap of a forward or a publication.
+    /// The request repairs or dismisses the gap of a forward or a publication, or changes the rights of a cluster.
     Repairs,
     /// The request adds a record to the control log.
     Decides,

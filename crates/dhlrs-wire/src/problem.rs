@@ -270,8 +270,8 @@ kinds! {
         "start the two nodes with different --name values, each with --allow for the other's key; or use another ?mesh=";
     /// A changed file with keys, tokens or a certificate could not be reloaded.
     FileRefused, "file_refused", "correct the file; until then, the node uses its previous content";
-    /// Another cluster member grants a key different rights than this member does.
-    RightsDiffer, "rights_differ", "compare `dhlrs access list` at both members, and run `dhlrs access push` at the member whose list is correct";
+    /// An access file has lines that have not become rights of the cluster.
+    RightsNotAdopted, "rights_not_adopted", "give each line that is right with `dhlrs access add`, and delete the others from an access file";
     /// The key of the peer at a `--connect` URL has changed.
     KeyChanged, "key_changed", "if the new key is right, put it into the URL as ?key=KEY, and restart this node";
     /// A neighbour with read-only access to a replicated store has changes that this node refuses.

@@ -102,6 +102,8 @@ pub enum Reply {
     ),
     Roster(#[serde(deserialize_with = "bounded_vec::<_, _, ROSTER_ROWS_MAX>")] Vec<KnownReplica>),
     IsReplica(bool),
+    /// The version of a cluster's rights.
+    RightsVersion(u64),
     /// The action that an admin has marked a gap for. `None`: it is not marked.
     Gap(Option<BacklogAction>),
     ChangeLog(Box<ChangeLogPage>),

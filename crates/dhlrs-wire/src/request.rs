@@ -6,7 +6,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
-use crate::access::AdminRequest;
+use crate::access::{AdminRequest, RightsChange};
 use crate::attribution::AttributionsWanted;
 use crate::backlog::BacklogAction;
 use crate::blob::BlobRequest;
@@ -176,6 +176,9 @@ pub enum Request {
     Probe(Box<crate::ForwardProbe>),
     /// Lets a mirror follow the store that has replaced its source. Answered by [`Reply::Done`](crate::Reply::Done).
     AcceptSource,
+    /// Changes the rights that a strong store keeps for its cluster. `None` changes nothing, and is a linearizable read.
+    /// Answered by [`Reply::RightsVersion`](crate::Reply::RightsVersion).
+    Rights(Option<Box<RightsChange>>),
 }
 
 impl Request {

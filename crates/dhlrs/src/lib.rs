@@ -152,7 +152,6 @@ pub use dhlrs_node::{
 #[doc(hidden)]
 pub use dhlrs_node::{
     FileChange, FileWatch, Follower, MemoryLimit, PROTOCOL_VERSION, join_with, joined_name,
-    lost_by_push, rights_differ,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;

@@ -70,18 +70,6 @@ pub enum AccessAction {
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Copies the access rights of the --via member to the other members of its cluster
-    ///
-    /// The command first shows the rights that the other members lose. If --via lists several members, their rights must
-    /// be equal.
-    Push {
-        /// Does not ask at a terminal before removing rights
-        #[arg(long)]
-        yes: bool,
-        /// The connection options.
-        #[command(flatten)]
-        client: ClientArgs,
-    },
 }
 
 impl AccessAction {
@@ -91,8 +79,7 @@ impl AccessAction {
         let (Self::List { client }
         | Self::Check { client, .. }
         | Self::Add { client, .. }
-        | Self::Rm { client, .. }
-        | Self::Push { client, .. }) = self;
+        | Self::Rm { client, .. }) = self;
         client
     }
 }

@@ -522,8 +522,8 @@ Examples:
 
 pub(super) const ACCESS: &str = "\
 The command edits the node's access file (`serve --access`). Connect directly to that node, with
-a key that has the `admin` right. In a cluster, the edit is also
-applied to the access files of the other members.
+a key that has the `admin` right. In a cluster, the edit needs
+a quorum, and holds at every member.
 
 Examples:
   dhlrs access list
@@ -531,8 +531,7 @@ Examples:
   dhlrs access add 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c=anna read main/reports
   dhlrs access add shop3 read offers
   dhlrs access rm shop3 offers
-  dhlrs access rm shop3
-  dhlrs access push --via ws://10.0.0.2:7421";
+  dhlrs access rm shop3";
 
 pub(super) const FORWARD: &str = "\
 A repair removes nothing from the target, unless the forward uses `exact,`. Connect directly to the

@@ -5,7 +5,6 @@ use dhlrs_wire::access::{
 };
 use serde_json::json;
 
-use super::access_push::Preview;
 use super::access_removal::Removal;
 use crate::client::Client;
 use crate::command::AccessAction;
@@ -14,9 +13,6 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
 
-const PUSH_LATER: &str =
-    "run `dhlrs access push` at this member when the other members are reachable again";
-
 pub(crate) async fn access(
     client: &Client,
     action: AccessAction,
@@ -24,11 +20,6 @@ pub(crate) async fn access(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     match action {
-        AccessAction::Push { yes, client: args } => {
-            let preview = Preview::read(client, &args, json).await?;
-            preview.confirm(yes, json).await?;
-            push(client, json, out).await
-        }
         AccessAction::Check { name, address, .. } => {
             super::access_check::check(client, name, &address, json, out).await
         }
@@ -57,9 +48,8 @@ pub(crate) async fn access(
             }
             let permits = vec![permit];
             let change = edit(client, AccessEdit::Add { holder, permits }, json).await?;
-            print_change(client, &change, json, out)?;
-            out.flush()?;
-            check_members(&change, PUSH_LATER).map(|()| Exit::Done)
+            print_change(&change, json, out)?;
+            Ok(Exit::Done)
         }
     }
 }
@@ -73,10 +63,15 @@ async fn remove(
     // Look up the token first, because the removal may close this command's own connection.
     let token = removal.token(client).await;
     let change = edit(client, removal.to_edit(), json).await?;
-    print_change(client, &change, json, out)?;
+    print_change(&change, json, out)?;
     out.flush()?;
-    let hint = "a member that is unreachable applies the removal when it reconnects; until then, it admits the key";
-    let outcome = check_grants(&change).and(check_members(&change, hint));
+    if change.members.iter().any(|member| member.refusal.is_some()) {
+        let message = "the removal is committed, but some members have not confirmed it";
+        let hint = "such a member applies it before the key can use the cluster there; while it runs without a leader, it serves \
+            the key stale reads and its own stores";
+        remark("unconfirmed", message, hint, json);
+    }
+    let outcome = check_grants(&change);
     if let Some(name) = token {
         let message = format!(
             "the access token {name} keeps its rights, because this command removes only keys"
@@ -96,10 +91,7 @@ async fn remove(
 }
 
 async fn edit(client: &Client, edit: AccessEdit, json: bool) -> Result<AccessChange, Failure> {
-    let request = AdminRequest::Edit {
-        edit,
-        at_all_members: true,
-    };
+    let request = AdminRequest::Edit(edit);
     let AdminReply::Edited(change) = client.administer(request).await? else {
         return Err(unexpected_reply());
     };
@@ -107,15 +99,6 @@ async fn edit(client: &Client, edit: AccessEdit, json: bool) -> Result<AccessCha
         remark("access", message, hint, json);
     }
     Ok(change)
-}
-
-async fn push(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let AdminReply::Edited(change) = client.administer(AdminRequest::Push).await? else {
-        return Err(unexpected_reply());
-    };
-    print_change(client, &change, json, out)?;
-    out.flush()?;
-    check_members(&change, PUSH_LATER).map(|()| Exit::Done)
 }
 
 fn check_grants(change: &AccessChange) -> Result<(), Failure> {
@@ -126,17 +109,6 @@ fn check_grants(change: &AccessChange) -> Result<(), Failure> {
         "the key has lost its rights at this node, but other replicas still accept its changes";
     let hint = "at the node with the root key, run the printed command, or narrow the grant with `dhlrs grant`";
     Err(Failure::new(FailureKind::CheckFailed, message).hint(hint))
-}
-
-fn check_members(change: &AccessChange, hint: &'static str) -> Result<(), Failure> {
-    match change.members.iter().any(|member| member.refusal.is_some()) {
-        true => Err(Failure::new(
-            FailureKind::CheckFailed,
-            "some members have not received the change",
-        )
-        .hint(hint)),
-        false => Ok(()),
-    }
 }
 
 async fn list(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
@@ -172,17 +144,8 @@ fn line_json(
     .to_string()
 }
 
-fn print_change(
-    client: &Client,
-    change: &AccessChange,
-    json: bool,
-    out: &mut Output,
-) -> Result<(), Failure> {
-    let here = (!change.members.is_empty()).then(|| MemberOutcome {
-        member: client.via().to_string(),
-        refusal: None,
-    });
-    let members = here.iter().chain(&change.members);
+fn print_change(change: &AccessChange, json: bool, out: &mut Output) -> Result<(), Failure> {
+    let members = change.members.iter();
     let mut revocations = change
         .grants
         .iter()
@@ -194,7 +157,7 @@ fn print_change(
     for MemberOutcome { member, refusal } in members {
         out.line(&match refusal {
             None => format!("{member} has the change"),
-            Some(why) => format!("{member} lacks the change: {why}"),
+            Some(why) => format!("{member} has not confirmed the change: {why}"),
         })?;
     }
     revocations.try_for_each(|command| out.line(&command))

@@ -251,7 +251,7 @@ fn a_pinned_key_gives_a_dialled_peer_no_right() {
 }
 
 #[test]
-fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
+fn a_change_of_the_rights_reaches_all_members_and_names_the_absent_one() {
     let site = Site::new();
     let members = ["a", "b", "c"].map(|file| site.spawn(site.serve(&["--access", file])));
     until("all are members", || {
@@ -268,7 +268,7 @@ fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
             &["access", "add", key.trim(), "write", "shop/mine"],
         )
         .ok();
-    assert_eq!(added.matches("has the change").count(), 3, "{added}");
+    assert_eq!(added.matches(" the change").count(), 3, "{added}");
     for member in &members {
         site.dhlrs_at(member, &words("add shop/any/shop/mine 1 --identity anna"))
             .ok();
@@ -278,24 +278,24 @@ fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
     let admin = format!("{} admin\n", site.world.dhlrs(&["key"]).ok().trim());
     members[2].signal("-KILL");
     let removed = site.dhlrs_at(&members[0], &["access", "rm", key.trim()]);
-    says(&removed, 1, &["some members have not received"]);
+    says(&removed, 0, &["some members have not confirmed"]);
     assert!(
-        removed
-            .out
-            .contains(&format!("{} lacks the change", members[2].ready().0)),
+        removed.out.contains(&format!(
+            "{} has not confirmed the change",
+            members[2].ready().0
+        )),
         "{removed:?}"
     );
-    assert_eq!(
-        ["a", "b", "c"].map(|file| fs::read_to_string(site.world.path(file))
-            .unwrap()
-            .replace(&admin, "")
-            .replace(key.trim(), "KEY")),
-        [
-            "# removals KEY 1\n",
-            "# removals KEY 1\n",
-            "KEY write shop/mine\n"
-        ]
-    );
+    let read = |file| {
+        let text = fs::read_to_string(site.world.path(file)).unwrap();
+        let (stamp, lines) = text.split_once('\n').unwrap();
+        assert!(stamp.starts_with("# cluster rights "), "{text}");
+        lines.replace(&admin, "").replace(key.trim(), "KEY")
+    };
+    until("the running members have written their files", || {
+        ["a", "b"].map(read) == ["# removals KEY 1\n"; 2]
+    });
+    assert!(!read("c").contains("removals"));
 }
 
 #[test]

@@ -116,20 +116,6 @@ impl World {
         words: &[S],
         variables: &[(&str, &str)],
     ) -> String {
-        self.in_terminal(words, variables, None)
-    }
-
-    /// Like [`World::on_terminal`], for a user who types this answer.
-    pub(crate) fn answering(&self, words: &[&str], answer: &str) -> String {
-        self.in_terminal(words, &[], Some(answer))
-    }
-
-    fn in_terminal<S: AsRef<OsStr>>(
-        &self,
-        words: &[S],
-        variables: &[(&str, &str)],
-        answer: Option<&str>,
-    ) -> String {
         let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&terminal).unwrap();
         unlockpt(&terminal).unwrap();
@@ -139,10 +125,6 @@ impl World {
         let end = end.open(name.to_str().unwrap()).unwrap();
         let mut child = {
             let mut command = self.command(words);
-            if let Some(answer) = answer {
-                rustix::io::write(&terminal, format!("{answer}\n").as_bytes()).unwrap();
-                command.stdin(end.try_clone().unwrap());
-            }
             command.stdout(end.try_clone().unwrap()).stderr(end);
             // Without `TERM`, the program draws no progress.
             command.env("TERM", "xterm").envs(variables.iter().copied());

@@ -400,7 +400,7 @@ fn lines_hash(lines: &BTreeSet<String>) -> u64 {
 }
 
 /// Waits until the process is ready. It must have a cluster session, each store must be confirmed as up to date, and
-/// its role as voter or learner must be settled in each Raft group. With `--access`, it must have its access file.
+/// its role as voter or learner must be settled in each Raft group. With `--access`, it must enforce the cluster's rights.
 pub(crate) async fn become_ready(process: &Process) {
     const LOOK_TIME: Duration = Duration::from_millis(20);
     let _ = process

@@ -10,7 +10,7 @@ use crate::process::Process;
 pub enum Readiness {
     /// The cluster has a leader, and the local replica is current.
     Ready,
-    /// The member is joining, catching up, or copying the cluster's access file.
+    /// The member is joining, or catching up with the data or the rights.
     Starting,
     /// The member knows no leader, so writes and linearizable reads fail.
     NoLeader,

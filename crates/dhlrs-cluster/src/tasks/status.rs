@@ -103,7 +103,7 @@ fn summary(process: &Process, status: &MemberStatus) -> String {
     match &status.log_failure {
         Some(why) => format!("takes no part while its log cannot be written: {why}"),
         None if is_ready(status) && process.awaits_rights() => {
-            "waiting for the access file".to_owned()
+            "waiting for the rights of the cluster".to_owned()
         }
         None if is_ready(status) && status.is_voter => format!("ready, {alive} of {of}"),
         None if is_ready(status) => format!("ready, {alive} of {of}, not voting"),

@@ -87,6 +87,7 @@ impl Sight {
             | Reply::History(_)
             | Reply::IsResolved(_)
             | Reply::IsReplica(_)
+            | Reply::RightsVersion(_)
             | Reply::Gap(_)
             | Reply::Probed(_)
             | Reply::ChangeLog(_)

@@ -53,7 +53,8 @@ impl Step<'_> {
         match input {
             Input::Access(list) => router.peers.set_access(now, list, router.out),
             Input::Administered { id, result } => {
-                router.complete(id, result.map(|reply| Reply::Admin(Box::new(reply))))
+                router.complete(id, result.map(|reply| Reply::Admin(Box::new(reply))));
+                router.peers.end_admin_call(now, id, router.out);
             }
             Input::Link(input) => self.link_input(input),
             Input::Advanced { link } => router.peers.with_links(router.out, |links, outputs| {
@@ -235,7 +236,11 @@ impl Step<'_> {
                     .get(id)
                     .map(|pending| &pending.origin)
                 {
-                    Some(Origin::Link { peer, .. }) => peer.key,
+                    Some(Origin::Link { peer, .. }) => {
+                        let peer = peer.clone();
+                        self.router.peers.note_admin_call(id, peer.clone());
+                        peer.key
+                    }
                     _ => self.router.peers.key(),
                 };
                 return self.router.out.push(Output::Admin {
@@ -277,6 +282,7 @@ impl Step<'_> {
             | Request::Gap(_)
             | Request::Probe(_)
             | Request::AcceptSource
+            | Request::Rights(_)
             | Request::ChangeLog(_)
             | Request::SignedAttributions(_)
             | Request::IsResolved { .. }

@@ -1,8 +1,8 @@
 //! Passes the outputs of stores to the driver, or to the part of the engine that executes them.
 
 use dhlrs_path::{StoreAddress, StoreName};
-use dhlrs_store::ErrandId;
 use dhlrs_store::Output as StoreOutput;
+use dhlrs_store::{ErrandId, StrongOutput};
 use dhlrs_wire::Request;
 
 use crate::client::reactions::{REACTION_TIMEOUT_MS, react};
@@ -44,6 +44,9 @@ impl Step<'_> {
             StoreOutput::Log(line) => router.out.push(Output::Log { store, line }),
             StoreOutput::Warning(text) => router.warn(format!("store {store}: {text}")),
             StoreOutput::Strong(output) => {
+                if let StrongOutput::Rights(view) = &output {
+                    router.peers.set_rights(now, view, router.out);
+                }
                 let output = MemberOutput::Store(output);
                 router.out.push(Output::Member { store, output });
             }

@@ -75,7 +75,12 @@ impl Peers {
             Vec::from_iter(this_node.cloned().map(|node| Route { node, hops: 0 }))
         };
         routes.truncate(ROUTES_MAX - usize::from(self.alias.is_some()));
-        routes.extend(self.alias.clone().map(|node| Route { node, hops: 1 }));
+        // Without the cluster's name, a client that may only read the status waits, or uses another member.
+        let alias = self
+            .alias
+            .clone()
+            .filter(|_| !neighbour.trust.only_reads_status);
+        routes.extend(alias.map(|node| Route { node, hops: 1 }));
         let count = routes.len();
         if let Some(neighbour) = self.connected.get_mut(name)
             && neighbour.announced.as_ref() != Some(&routes)

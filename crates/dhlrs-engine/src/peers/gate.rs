@@ -1,11 +1,13 @@
 //! Gives each neighbour its rights, and ends its link session when those rights change.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Admission, Approach, EndingKind, Peer};
 use dhlrs_path::StoreName;
+use dhlrs_store::RightsView;
 use dhlrs_wire::Route;
 use dhlrs_wire::access::{Holder, Permit, Principal, PrincipalKind, Right};
 
@@ -25,6 +27,12 @@ pub(super) struct Gate {
     allowed: Admission,
     /// The access list. `None`: the process has no access file, and trusts its own user.
     list: Option<AccessList>,
+    /// The version of the cluster's rights that `list` has. `None`: the list comes from an access file.
+    rights_version: Option<u64>,
+    /// The callers of the admin requests in flight, by request id.
+    admin_callers: BTreeMap<u64, Arc<Peer>>,
+    /// The callers that have lost their rights. Their link sessions end after the next answer.
+    leaving: Vec<(Arc<Peer>, (EndingKind, &'static str))>,
 }
 
 impl Gate {
@@ -35,6 +43,9 @@ impl Gate {
             user_key: None,
             allowed,
             list: None,
+            rights_version: None,
+            admin_callers: BTreeMap::new(),
+            leaving: Vec::new(),
         }
     }
 
@@ -147,12 +158,57 @@ impl Peers {
             .map(|neighbour| &neighbour.peer)
     }
 
-    pub(crate) fn set_access(&mut self, now: Time, mut list: AccessList, out: &mut Vec<Output>) {
+    /// The version of the cluster's rights that this process enforces. `None`: it enforces none.
+    pub(crate) const fn rights_version(&self) -> Option<u64> {
+        self.gate.rights_version
+    }
+
+    /// Enforces the content of an access file, unless the rights of a cluster are in force.
+    pub(crate) fn set_access(&mut self, now: Time, list: AccessList, out: &mut Vec<Output>) {
+        if self.gate.rights_version.is_none() {
+            self.enforce(now, list, out);
+        }
+    }
+
+    pub(crate) fn set_rights(&mut self, now: Time, view: &RightsView, out: &mut Vec<Output>) {
+        if !view.rights.is_founded {
+            return;
+        }
+        let version = Some(view.rights.version);
+        let mut list = match &self.gate.list {
+            Some(list) if self.gate.rights_version == version => list.clone(),
+            _ => AccessList::new(&Vec::from_iter(view.rights.lines())),
+        };
+        list.standing = Some(view.standing);
+        self.gate.rights_version = version;
+        self.enforce(now, list, out);
+    }
+
+    /// Keeps the caller's link until its request is answered, because that request may be the one that removes its rights.
+    pub(crate) fn note_admin_call(&mut self, id: u64, caller: Arc<Peer>) {
+        self.gate.admin_callers.insert(id, caller);
+    }
+
+    pub(crate) fn end_admin_call(&mut self, now: Time, id: u64, out: &mut Vec<Output>) {
+        let Some(caller) = self.gate.admin_callers.remove(&id) else {
+            return;
+        };
+        let leaving = self
+            .gate
+            .leaving
+            .extract_if(.., |(peer, _)| *peer == caller);
+        if let Some((peer, ending)) = leaving.last() {
+            self.dismiss(now, &peer, ending, out);
+        }
+    }
+
+    fn enforce(&mut self, now: Time, mut list: AccessList, out: &mut Vec<Output>) {
         if let Some(user) = self.gate.user_key {
             list.ensure_admin(user);
         }
+        list.restrict_stand_in();
         let before = self.gate.list.replace(list).unwrap_or_default();
-        let admission = self.gate.admission();
+        let mut admission = self.gate.admission();
         for peer in Vec::from_iter(self.links.peers().cloned()) {
             let listed = self.gate.listed(&peer.key).map(Trust::rights);
             let has_changed = before.get(&peer.key).map(Trust::rights) != listed;
@@ -165,7 +221,21 @@ impl Peers {
                 None if has_changed => (EndingKind::Done, "the rights of the key have changed"),
                 None => continue,
             };
-            self.dismiss(now, &peer, ending, out);
+            if self
+                .gate
+                .admin_callers
+                .values()
+                .any(|caller| *caller == peer)
+            {
+                self.distrust(&peer);
+                self.gate.leaving.push((peer, ending));
+            } else {
+                self.dismiss(now, &peer, ending, out);
+            }
+        }
+        if let Some(list) = self.gate.list.as_ref().filter(|list| list.is_behind()) {
+            admission = self.gate.allowed.clone();
+            list.restrict(&mut admission);
         }
         *self.links.admission_mut() = admission;
     }
@@ -188,11 +258,15 @@ impl Peers {
         out: &mut Vec<Output>,
     ) {
         // The neighbour's messages may still be in the queue of events.
-        if let Some(neighbour) = self.connected.get_mut(&peer.name) {
-            neighbour.trust = Trust::none(&peer.key);
-        }
+        self.distrust(peer);
         self.with_links(out, |links, outputs| {
             links.dismiss(now, peer, kind, why, outputs)
         });
+    }
+
+    fn distrust(&mut self, peer: &Peer) {
+        if let Some(neighbour) = self.connected.get_mut(&peer.name) {
+            neighbour.trust = Trust::none(&peer.key);
+        }
     }
 }

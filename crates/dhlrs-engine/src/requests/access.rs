@@ -27,7 +27,22 @@ impl Router<'_> {
                 format!("at {}, the key {} may not {what}", self.node(), peer.key),
             )
         };
-        if self.peers.trust(peer).only_syncs() && !self.serves_sync(request) {
+        let trust = self.peers.trust(peer);
+        if trust.only_reads_status {
+            let is_status = matches!(
+                request.body,
+                Request::Status { .. } | Request::Names { .. } | Request::Roster(_)
+            );
+            if is_status && ends_here {
+                return Ok(());
+            }
+            let message = format!(
+                "{} has not caught up with the rights of its cluster, and shows only its status",
+                self.node()
+            );
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        }
+        if trust.only_syncs() && !self.serves_sync(request) {
             return Err(denied(&format!(
                 "do more than sync replicated stores, because that node has only dialled it: start that node with --allow {}, or with --access and a line for the key",
                 peer.key

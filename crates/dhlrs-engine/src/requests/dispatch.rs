@@ -130,6 +130,7 @@ impl Router<'_> {
                 Some(Box::new(ClaimedPrincipal::new(
                     request.principal.as_deref(),
                     store,
+                    self.peers.rights_version(),
                 )))
             }
             _ => None,

@@ -25,13 +25,26 @@ impl Router<'_> {
             return self.peers.refuse_message(self.now, peer, why, self.out);
         }
         let (trust, is_of_neighbour) = (self.peers.trust(peer), message.source == peer.name);
-        let sight = trust.limit().map(|limit| {
-            Arc::new(Sight {
-                limit: limit.clone(),
-                store: message.store.clone(),
-                ends_here: self.answers_to(&message.target),
-            })
-        });
+        let sight = trust
+            .limit()
+            .filter(|_| !trust.only_reads_status)
+            .map(|limit| {
+                Arc::new(Sight {
+                    limit: limit.clone(),
+                    store: message.store.clone(),
+                    ends_here: self.answers_to(&message.target),
+                })
+            });
+        // The caller may have lost its rights in a change that the other member has yet to apply.
+        let claim = message.principal.as_ref().zip(self.peers.rights_version());
+        if claim.is_some_and(|(claim, version)| claim.predates(version)) {
+            let why = format!(
+                "{} has not caught up with the rights of its cluster",
+                peer.name
+            );
+            let refusal = Refusal::new(RefusalKind::Unavailable, why);
+            return self.send(peer, Message::answer(message.id, Err(refusal)));
+        }
         let principal = match message.principal {
             Some(claim) if self.is_member(peer) => claim.into_principal().map(Arc::new),
             _ => Some(trust.principal.clone()),

@@ -1,43 +1,73 @@
-//! The copy of the access file in the data directory, which lets a backup include all keys' rights.
+//! The copies of an access file in the data directory, which let a backup include all keys' rights.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use dhlrs_storage::file_names::{ACCESS_BACKUP, ACCESS_COPY, ACCESS_UNUSED};
 
+use super::access_text::AccessText;
 use crate::disk::text_file;
 
 #[derive(Debug)]
 pub(super) struct AccessCopy {
-    path: PathBuf,
-    /// The content of the copy. `None`: the copy is missing, or cannot be read.
-    saved: Option<String>,
+    /// `None`: the node has no data directory.
+    path: Option<PathBuf>,
+    /// `None`: the copy is missing, or cannot be read.
+    text: Option<AccessText>,
+    /// Whether the last attempt to save the text has failed.
+    is_unsaved: bool,
 }
 
 impl AccessCopy {
-    /// Saves `text`. `None`: the node has no access file yet, and keeps the copy as it is.
-    pub(super) fn open(data_dir: &Path, text: Option<String>) -> Self {
-        let path = data_dir.join(ACCESS_COPY);
-        let saved = text_file::read(&path).ok().flatten();
-        let mut copy = Self { path, saved };
-        if let Some(text) = text.filter(|text| copy.saved.as_ref() != Some(text)) {
-            copy.note_outcome(text_file::replace(&copy.path, &text), text);
+    pub(super) fn open(data_dir: Option<&Path>, name: &str) -> Self {
+        let path = data_dir.map(|dir| dir.join(name));
+        let saved = path.as_ref().and_then(|path| text_file::read(path).ok()?);
+        let text = saved.and_then(|saved| AccessText::parse(&saved).ok());
+        Self {
+            path,
+            text,
+            is_unsaved: false,
         }
-        copy
+    }
+
+    pub(super) const fn text(&self) -> Option<&AccessText> {
+        self.text.as_ref()
     }
 
     /// Saves the copy. A failure is only logged as a warning.
-    pub(super) async fn save(&mut self, text: String) {
-        if self.saved.as_ref() != Some(&text) {
-            let outcome = text_file::save(self.path.clone(), text.clone()).await;
-            self.note_outcome(outcome, text);
+    pub(super) async fn save(&mut self, text: &AccessText) {
+        if let Some(path) = self.take(text) {
+            let outcome = text_file::save(path.clone(), text.to_string()).await;
+            self.note_outcome(&path, outcome);
         }
     }
 
-    fn note_outcome(&mut self, outcome: io::Result<()>, text: String) {
-        match outcome {
-            Ok(()) => self.saved = Some(text),
-            Err(error) => tracing::warn!("{} could not be saved: {error}", self.path.display()),
+    /// Like [`save`](Self::save), but blocks.
+    pub(super) fn save_now(&mut self, text: &AccessText) {
+        if let Some(path) = self.take(text) {
+            self.note_outcome(&path, text_file::replace(&path, &text.to_string()));
+        }
+    }
+
+    pub(super) fn forget(&mut self) {
+        if let (Some(_), Some(path)) = (self.text.take(), self.path.clone()) {
+            self.note_outcome(&path, fs::remove_file(&path));
+        }
+    }
+
+    /// Returns the file that must be written. `None`: there is none, or it has this text.
+    fn take(&mut self, text: &AccessText) -> Option<PathBuf> {
+        if self.text() == Some(text) && !self.is_unsaved {
+            return None;
+        }
+        self.text = Some(text.clone());
+        self.path.clone()
+    }
+
+    fn note_outcome(&mut self, path: &Path, outcome: io::Result<()>) {
+        self.is_unsaved = outcome.is_err();
+        if let Err(error) = outcome {
+            tracing::warn!("{} could not be saved: {error}", path.display());
         }
     }
 }

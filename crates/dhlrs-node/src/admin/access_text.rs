@@ -1,22 +1,31 @@
 //! The text of an access file, and its edits. An edit preserves comments and unrelated lines.
 
-mod removal_merge;
+mod cluster;
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
-use dhlrs_wire::access::{Holder, KeyLine, KeyRights, Permit, PermitPlace, words_of_lines};
+use dhlrs_wire::access::{
+    Holder, KeyLine, KeyRights, Permit, PermitPlace, Removals, words_of_lines,
+};
 use dhlrs_wire::{Refusal, RefusalKind};
 
 use super::removals::RemovalNotes;
+use crate::clock::Clock;
+
+/// The prefix of a line that has not become a right of a cluster.
+const UNADOPTED: &str = "# not adopted: ";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct AccessText {
+pub(crate) struct AccessText {
     /// The text of each line, and its parsed form. `None`: the line is empty or a comment.
     lines: Vec<(String, Option<KeyLine>)>,
+    /// The lines of members' files that a cluster has not made rights, until an admin adds or deletes them.
+    pub(super) unadopted: Vec<KeyLine>,
     pub(super) removals: RemovalNotes,
 }
 
@@ -27,15 +36,31 @@ impl AccessText {
             lines[index].1 =
                 Some(KeyLine::parse(words).map_err(|why| format!("line {}: {why}", index + 1))?);
         }
-        let mut removals = RemovalNotes::default();
+        let (mut removals, mut unadopted) = (RemovalNotes::default(), Vec::new());
         lines.retain(|(text, _)| {
-            let Some(noted) = RemovalNotes::parse_line(text) else {
+            if let Some(noted) = RemovalNotes::parse_line(text) {
+                removals.raise(noted);
+            } else if let Some(Ok(line)) = text.strip_prefix(UNADOPTED).map(str::parse) {
+                unadopted.push(line);
+            } else {
                 return true;
-            };
-            removals.raise(noted);
+            }
             false
         });
-        Ok(Self { lines, removals })
+        Ok(Self {
+            lines,
+            unadopted,
+            removals,
+        })
+    }
+
+    /// Returns the first rights of a node. `None`: they are empty.
+    pub(super) fn of_admin(admin: Option<PublicKey>) -> Self {
+        let mut text = Self::default();
+        if let Some(key) = admin {
+            text.push(key, None, None, &[Permit::ADMIN]);
+        }
+        text
     }
 
     pub(super) fn rights(&self) -> KeyRights {
@@ -57,6 +82,46 @@ impl AccessText {
 
     pub(super) fn of_key(&self, key: PublicKey) -> impl Iterator<Item = &KeyLine> {
         self.lines().filter(move |line| line.key == key)
+    }
+
+    /// Returns the time until the next invitation expires.
+    pub(super) fn time_to_expiry(&self) -> Duration {
+        let now = wall_time();
+        let expiry = self
+            .lines_at(now)
+            .filter_map(|line| line.invited_until)
+            .min();
+        expiry.map_or(Duration::MAX, |until| {
+            Duration::from_nanos(until.as_ns().abs_diff(now.as_ns()))
+        })
+    }
+
+    /// Restores the removal notes of `before` that this text lacks.
+    pub(super) fn keep_notes(&mut self, before: &Self) {
+        let own = std::mem::replace(&mut self.removals, before.removals.clone());
+        for noted in own.iter() {
+            self.removals.raise(noted.clone());
+        }
+    }
+
+    /// Counts a removal for each key that has lost all its lines since `before`.
+    pub(super) fn count_removed_keys(&mut self, before: &Self) {
+        let listed = BTreeSet::from_iter(self.rights().lines.iter().map(|line| line.key));
+        self.count_removals(before, |line| !listed.contains(&line.key));
+    }
+
+    fn count_removals(&mut self, before: &Self, is_lost: impl Fn(&KeyLine) -> bool) {
+        self.keep_notes(before);
+        for line in before
+            .lines()
+            .filter(|line| line.invited_until.is_none() && is_lost(line))
+        {
+            self.removals.raise(Removals {
+                key: line.key,
+                name: line.name.clone(),
+                count: before.removals.count(line.key).saturating_add(1),
+            });
+        }
     }
 
     pub(super) fn drop_expired(&mut self, now: Timestamp) {
@@ -98,6 +163,18 @@ impl AccessText {
         places: &[PermitPlace],
     ) -> Result<BTreeSet<PublicKey>, Refusal> {
         let keys = self.keys(holder);
+        self.unadopted.retain(|line| {
+            let is_of_holder = match holder {
+                Holder::Key(key, _) => line.key == *key,
+                Holder::Name(name) => line.name.as_ref() == Some(name),
+            };
+            let is_named = |held: &PermitPlace| {
+                places
+                    .iter()
+                    .any(|place| place.covers(&held.store, &held.path))
+            };
+            !(is_of_holder && (places.is_empty() || line.permit.places.iter().any(is_named)))
+        });
         self.change(|line| {
             if !keys.contains(&line.key) {
                 return true;
@@ -258,13 +335,17 @@ impl AccessText {
                 permit: permit.clone(),
             };
             if !self.lines().any(|listed| *listed == line) {
-                self.lines.push((line.to_string(), Some(line)));
+                self.append(line);
             }
         }
     }
 
+    pub(super) fn append(&mut self, line: KeyLine) {
+        self.lines.push((line.to_string(), Some(line)));
+    }
+
     /// Calls `edit` on each key line, and keeps the line only if `edit` returns `true`.
-    fn change(&mut self, mut edit: impl FnMut(&mut KeyLine) -> bool) {
+    pub(super) fn change(&mut self, mut edit: impl FnMut(&mut KeyLine) -> bool) {
         self.lines.retain_mut(|(text, line)| {
             let Some(line) = line else { return true };
             let before = line.clone();
@@ -282,6 +363,54 @@ impl fmt::Display for AccessText {
         self.lines
             .iter()
             .try_for_each(|(text, _)| writeln!(f, "{text}"))?;
+        for line in &self.unadopted {
+            writeln!(f, "{UNADOPTED}{line}")?;
+        }
         write!(f, "{}", self.removals)
+    }
+}
+
+pub(crate) fn wall_time() -> Timestamp {
+    Timestamp::from_ms(Clock::new().now().wall_ms)
+}
+
+/// Writes each changed line to the audit log.
+pub(super) fn log_changes(before: &AccessText, after: &AccessText, author: &str) {
+    let now = wall_time();
+    let [old, new] = [before, after]
+        .map(|text| BTreeSet::from_iter(text.lines_at(now).map(ToString::to_string)));
+    for line in old.difference(&new) {
+        tracing::info!(target: "dhlrs::access", "{author} has removed: {line}");
+    }
+    for line in new.difference(&old) {
+        tracing::info!(target: "dhlrs::access", "{author} has added: {line}");
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// Parses lines that `;` separates, in which a digit stands for a key. `?` marks a line that is not adopted, and `-`
+    /// a key that was removed once.
+    pub(crate) fn text(short: &str) -> AccessText {
+        let zeros = "0".repeat(63);
+        let lines = short
+            .split_terminator(';')
+            .map(|line| match line.split_at(1) {
+                ("?", line) => format!("# not adopted: {zeros}{line}\n"),
+                ("-", key) => format!("# removals {zeros}{key} 1\n"),
+                _ => format!("{zeros}{line}\n"),
+            });
+        AccessText::parse(&String::from_iter(lines)).unwrap()
+    }
+
+    /// Prints the lines in the form that `text` parses.
+    pub(crate) fn shown(text: &AccessText) -> String {
+        let lines = text.lines().map(ToString::to_string);
+        let unadopted = text.unadopted.iter().map(|line| format!("?{line}"));
+        Vec::from_iter(lines.chain(unadopted))
+            .join(";")
+            .replace(&"0".repeat(63), "")
     }
 }

@@ -78,6 +78,19 @@ impl FileWatch {
             }
             paths.clear();
         }
+        Self::of(paths)
+    }
+
+    /// Like [`new`](Self::new), for a file that need not exist yet.
+    pub(super) fn expecting(path: PathBuf) -> Self {
+        if path.exists() {
+            Self::new(vec![path])
+        } else {
+            Self::of(vec![path])
+        }
+    }
+
+    fn of(paths: Vec<PathBuf>) -> Self {
         let seen = states(&paths);
         Self {
             paths,

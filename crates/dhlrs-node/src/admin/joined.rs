@@ -13,7 +13,7 @@ use dhlrs_storage::file_names::JOINED;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
 
-use crate::admin::access_file::AccessFile;
+use crate::admin::rights::Rights;
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::text_file;
@@ -83,8 +83,8 @@ impl Joined {
     }
 
     /// Warns if this node's access file does not admit the inviter.
-    pub(crate) fn check_admitted(&self, file: &AccessFile) {
-        if let Some(key) = self.url.key().filter(|key| !file.admits(*key)) {
+    pub(crate) fn check_admitted(&self, rights: &Rights) {
+        if let Some(key) = self.url.key().filter(|key| !rights.admits(*key)) {
             let places: String = self
                 .stores
                 .iter()

@@ -3,19 +3,19 @@
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{AccessEdit, KeyLine, Right};
 
-use super::access_file::AccessFile;
+use super::rights::Rights;
 use super::stores::RunningStores;
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
-/// Returns the notes for an edit that is already applied to the file. Each note is a message and a remedy.
+/// Returns the notes for an edit that is already applied to the rights. Each note is a message and a remedy.
 pub(super) async fn of_edit(
     stores: &RunningStores,
-    file: &AccessFile,
+    rights: &Rights,
     caller: PublicKey,
     edit: &AccessEdit,
 ) -> Result<Vec<(String, String)>, Error> {
-    let text = &file.text;
+    let text = rights.text();
     let (shared, mut notes) = (&stores.node.shared, Vec::new());
     let mut note = |message: String, remedy: &str| notes.push((message, remedy.to_owned()));
     if let AccessEdit::Add { holder, permits } = edit {
@@ -65,8 +65,9 @@ pub(super) async fn of_edit(
         }
     }
     let own_right = text.of_key(caller).map(|line| line.permit.right).max();
-    let is_admin = if file.first_admin == Some(caller) {
-        own_right == Some(Right::Admin) || file.lines().all(|line| line.permit.right < Right::Admin)
+    let is_admin = if rights.source().first_admin == Some(caller) {
+        own_right == Some(Right::Admin)
+            || rights.lines().all(|line| line.permit.right < Right::Admin)
     } else {
         own_right.map_or(text.removals.count(caller) == 0, |right| {
             right == Right::Admin

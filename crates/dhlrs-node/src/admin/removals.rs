@@ -7,10 +7,10 @@ use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{Holder, Removals};
 
 /// The maximum number of keys with a note. At the limit, a new note evicts the oldest.
-pub(super) const NOTED_KEYS_MAX: usize = 4_096;
+const NOTED_KEYS_MAX: usize = 4_096;
 const PREFIX: &str = "# removals ";
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, Eq)]
 pub(super) struct RemovalNotes {
     /// The notes, keyed by an increasing sequence number, so the oldest is first.
     notes: BTreeMap<u64, Removals>,
@@ -40,13 +40,8 @@ impl RemovalNotes {
         noted.map_or(0, |noted| noted.count)
     }
 
-    pub(super) fn lacks(&self, noted: &Removals) -> bool {
+    fn lacks(&self, noted: &Removals) -> bool {
         self.count(noted.key) < noted.count
-    }
-
-    /// Whether a note about this key fits without evicting another.
-    pub(super) fn has_room_for(&self, key: PublicKey) -> bool {
-        self.notes.len() < NOTED_KEYS_MAX || self.numbers.contains_key(&key)
     }
 
     /// Raises the removal count of a key. A count never decreases.
@@ -64,6 +59,12 @@ impl RemovalNotes {
         {
             self.numbers.remove(&oldest.key);
         }
+    }
+}
+
+impl PartialEq for RemovalNotes {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
     }
 }
 

@@ -241,14 +241,14 @@ impl NodeHandle {
     /// As [`administer`](Self::administer).
     #[doc(hidden)]
     pub async fn rights_at(&self, node: &NodeName, timeout: Duration) -> Result<KeyRights, Error> {
-        let request = AdminRequest::Rights { unless: None };
+        let request = AdminRequest::Rights;
         match self.administer(node, request, timeout).await? {
-            AdminReply::Rights(Some(rights)) => Ok(rights),
+            AdminReply::Rights(rights) => Ok(rights),
             _ => Err(Error::unexpected()),
         }
     }
 
-    /// Whether the node is a member that has yet to copy the access file of its cluster.
+    /// Whether the node is a member that has yet to catch up with the rights of its cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn awaits_rights(&self) -> bool {

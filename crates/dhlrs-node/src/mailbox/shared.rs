@@ -83,8 +83,10 @@ pub(crate) struct Shared {
     /// The name that addresses any member of this node's cluster. `None`: the node is not a member.
     pub(crate) any: Option<NodeName>,
     pub(crate) key: PublicKey,
-    /// Whether the node is a member that does not enforce the cluster's access file yet.
+    /// Whether the node is a member that has not caught up with the rights of its cluster.
     pub(crate) awaits_rights: std::sync::atomic::AtomicBool,
+    /// The rights of the cluster. `None`: the node is no member with an access file, or has not caught up.
+    pub(crate) rights: watch::Receiver<Option<dhlrs_store::RightsView>>,
     pub(crate) listen_urls: Vec<String>,
     pub(crate) principals: Arc<Principals>,
     pub(crate) commands: mpsc::Sender<Command>,

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_engine::{MemberInput, MemberOutput};
 use dhlrs_path::StoreName;
-use tokio::sync::mpsc;
+use dhlrs_store::{RightsView, StrongOutput};
+use tokio::sync::{mpsc, watch};
 
 use crate::config::store_options::StoreOptions;
 
@@ -34,6 +35,7 @@ pub struct StrongPort {
 pub(crate) struct StrongPorts {
     pub(crate) inputs: mpsc::Receiver<(StoreName, MemberInput)>,
     outputs: BTreeMap<StoreName, mpsc::Sender<MemberOutput>>,
+    pub(crate) rights: watch::Sender<Option<RightsView>>,
 }
 
 impl StrongPorts {
@@ -56,7 +58,15 @@ impl StrongPorts {
             });
         }
         let outputs = senders;
-        (Self { inputs, outputs }, ports)
+        let rights = watch::Sender::default();
+        (
+            Self {
+                inputs,
+                outputs,
+                rights,
+            },
+            ports,
+        )
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -66,6 +76,10 @@ impl StrongPorts {
     /// Passes an output to its Raft group. If the group is far behind, a message from another member is dropped, and
     /// that member's call fails. No other output may be lost, so a full port is closed, which stops this member.
     pub(crate) fn send(&mut self, store: &StoreName, output: MemberOutput) {
+        if let MemberOutput::Store(StrongOutput::Rights(view)) = output {
+            self.rights.send_replace(Some(view));
+            return;
+        }
         let Some(sender) = self.outputs.get(store) else {
             return;
         };

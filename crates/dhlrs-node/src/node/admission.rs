@@ -9,16 +9,19 @@ use dhlrs_wire::access::{Permit, Principal, PrincipalKind};
 
 use crate::admin::access_copy::restore_access_file;
 use crate::admin::access_file::AccessFile;
+use crate::admin::access_source::AccessSource;
+use crate::admin::cluster_rights::MemberRights;
+use crate::admin::rights::Rights;
 use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::principals::Principals;
 use crate::node::builder::NodeBuilder;
 
-pub(super) fn access_file(
+pub(super) fn rights(
     builder: &NodeBuilder,
     own_key: PublicKey,
     data_dir: Option<&Path>,
-) -> Result<Option<AccessFile>, NodeError> {
+) -> Result<Option<Rights>, NodeError> {
     let wrong = |why: String| NodeError::new(NodeErrorKind::Access, why);
     if builder.allows_any && requires_auth(builder) {
         let why = "--allow any would give every key all rights, so it cannot be combined with --access or --require-auth";
@@ -39,11 +42,18 @@ pub(super) fn access_file(
     let allowed = builder.allowed.iter().map(|(key, _)| *key);
     let unlimited: BTreeSet<PublicKey> = allowed.chain([own_key]).collect();
     let first_admin = builder.first_admin.filter(|key| !unlimited.contains(key));
+    let source = AccessSource {
+        path: path.clone(),
+        unlimited,
+        first_admin,
+    };
     let mut stores = builder.stores.iter();
-    let is_member = stores.any(|options| options.kind.cluster().is_some());
-    AccessFile::open(path.clone(), unlimited, data_dir, first_admin, is_member)
-        .map(Some)
-        .map_err(wrong)
+    let strong = stores.find(|options| options.kind.cluster().is_some());
+    let rights = match strong.and_then(|options| options.name.clone().ok()) {
+        Some(store) => MemberRights::open(source, store, data_dir).map(Rights::Cluster),
+        None => AccessFile::open(source, data_dir).map(Rights::File),
+    };
+    rights.map(Some).map_err(wrong)
 }
 
 /// Returns the configured principals. Each listener adds its own principals when it is bound.

@@ -13,7 +13,7 @@ use dhlrs_transport::TransportUrl;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{AdminReply, AdminRequest, Invitation, Welcome};
 
-use crate::admin::access_file::wall_time;
+use crate::admin::access_text::wall_time;
 use crate::admin::joined::Joined;
 use crate::admin::old_copies::on_thread;
 use crate::admin::old_copies::replacement::{self, Replicas};

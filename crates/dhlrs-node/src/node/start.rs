@@ -24,6 +24,7 @@ use crate::admin::joined::Joined;
 use crate::admin::kept_options::KeptOptions;
 use crate::admin::memory::follow_system_memory;
 use crate::admin::old_copies::{OldCopies, replacement};
+use crate::admin::rights::Rights;
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
 use crate::api::attachments::fetcher::Fetcher;
@@ -52,7 +53,7 @@ use crate::net::linker::Linker;
 use crate::net::listener::Bound;
 use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
-use crate::node::admission::{access_file, principals, user_key};
+use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
 use crate::node::store_plan::{PlannedTopics, StorePlan};
 use crate::node::{Node, Running};
@@ -98,9 +99,9 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         builder.functions.insert(name, function);
     }
     let mut engine = engine(&builder, &identity)?;
-    let access = access_file(&builder, identity.key(), real_dir(&builder))?;
-    if let (Some(joined), Some(file)) = (&joined, &access) {
-        joined.check_admitted(file);
+    let mut access = rights(&builder, identity.key(), real_dir(&builder))?;
+    if let (Some(joined), Some(rights)) = (&joined, &access) {
+        joined.check_admitted(rights);
     }
     let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty() || access.is_some();
     let network = Network::bind(
@@ -136,11 +137,12 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         .map(|(name, function)| (name.clone(), function.options))
         .collect();
     let (mut driver, ends) = wire_driver(&mut builder, parts, &network, &plan)?;
-    if let Some(file) = &access {
+    if let Some(rights) = &access {
+        let is_member = matches!(rights, Rights::Cluster(_));
         ends.shared
             .awaits_rights
-            .store(file.is_awaited, Ordering::Relaxed);
-        driver.handle(Input::Access(file.list()));
+            .store(is_member, Ordering::Relaxed);
+        driver.handle(Input::Access(rights.list()));
     } else if builder.requires_auth {
         driver.handle(Input::Access(AccessList::default()));
     }
@@ -159,6 +161,11 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         },
         defaults: builder.store_defaults.clone(),
     };
+    if let Some(Rights::Cluster(member)) = &mut access
+        && let Some(upkeep) = member.start(&stores.node)
+    {
+        outside.service("the upkeep of the rights", upkeep.run());
+    }
     outside.service(
         "the administration",
         Administration::new(stores.clone(), access, kept).run(ends.admin_calls),
@@ -404,6 +411,7 @@ fn wire_driver(
         any: plan.any.clone(),
         key: parts.key,
         awaits_rights: false.into(),
+        rights: strong.rights.subscribe(),
         listen_urls: network.listen_urls().collect(),
         principals: network.principals.clone(),
         commands: to_commands.clone(),

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use dhlrs_bag::{Attributes, ImageCounters, ImageRow, Name, NodeId, Snapshot, Value};
 use dhlrs_wire::Incarnation;
+use dhlrs_wire::access::ClusterRights;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::checkpoint::Schedule;
@@ -48,6 +49,7 @@ pub struct Image {
     pub(crate) materialised: Vec<NodeId>,
     /// The expiry deadlines. `None`: the store has never had a deadline.
     pub(crate) deadlines: Option<Vec<(NodeId, Deadline)>>,
+    pub(crate) rights: Arc<ClusterRights>,
     pub(crate) tree: Snapshot,
     pub(crate) kind: KindImage,
     pub(crate) encoded_bytes: ImageBytes,
@@ -158,6 +160,12 @@ pub(crate) enum Part {
     ),
     /// The time of the last write, in ms since 1970. It is in the first chunk.
     WrittenAt(u64),
+    /// The store keeps the rights of a cluster. Their entries follow.
+    Rights {
+        version: u64,
+        is_founded: bool,
+    },
+    RightsEntry(String),
 }
 
 impl Image {
@@ -205,6 +213,11 @@ impl Image {
             .iter()
             .flatten()
             .filter(|(id, _)| self.tree.node_by_id(*id).is_some());
+        let rights = (self.rights.version > 0).then_some(Part::Rights {
+            version: self.rights.version,
+            is_founded: self.rights.is_founded,
+        });
+        let entries = self.rights.entries.iter();
         let nodes = self.tree.image().flat_map(row_parts);
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
@@ -235,6 +248,8 @@ impl Image {
             .chain(materialised)
             .chain(self.deadlines.as_ref().map(|_| Part::HadDeadlines))
             .chain(deadlines.map(|(id, deadline)| Part::Deadline(*id, *deadline)))
+            .chain(rights)
+            .chain(entries.map(|entry| Part::RightsEntry(entry.to_string())))
             .chain(nodes)
             .map(Ok)
             .chain(replica)

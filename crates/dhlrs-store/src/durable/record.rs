@@ -7,6 +7,7 @@ use dhlrs_feed::{
     StoreId,
 };
 use dhlrs_identity::PublicKey;
+use dhlrs_wire::access::RightsChange;
 use dhlrs_wire::{DraftCause, Incarnation, Revision};
 use serde::{Deserialize, Serialize};
 
@@ -147,6 +148,8 @@ pub(crate) enum Record {
     Fact(LocalFact),
     /// The time and the principal of the following writes in the same commit group. A replica has no such records.
     Writer(Writer),
+    /// A change of the rights of a cluster.
+    Rights(RightsChange),
 }
 
 /// The time and the principal of a write.

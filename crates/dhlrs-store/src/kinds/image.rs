@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Bag, ImageRow, NodeId, Restore};
 use dhlrs_clock::Time;
 use dhlrs_wire::Incarnation;
+use dhlrs_wire::access::ClusterRights;
 
 use crate::config::Replication;
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
@@ -37,6 +38,7 @@ pub(crate) struct ImageReader {
     forwards: BTreeMap<ForwardId, ForwardCursor>,
     topics: BTreeMap<ForwardId, TopicCursor>,
     materialised: BTreeSet<NodeId>,
+    rights: ClusterRights,
     nodes: Option<Restore>,
     /// The last node, until all its attributes were read.
     row: Option<ImageRow>,
@@ -95,6 +97,14 @@ impl ImageReader {
                 Part::Keyed(write) => self.keys.restore(write.into(), 0),
                 Part::KeyedInSeries(key) => self.keys.restore(key, 0),
                 Part::Lineage(lineage) => self.lineage = *lineage,
+                Part::Rights {
+                    version,
+                    is_founded,
+                } => {
+                    self.rights.version = version;
+                    self.rights.is_founded = is_founded;
+                }
+                Part::RightsEntry(entry) => self.rights.entries.push(entry.into()),
                 Part::Session(session) => self.sessions.restore(session),
                 Part::Interrupted(session) => _ = self.sessions.interrupted.insert(session),
                 Part::Forward(id, cursor) => {
@@ -158,6 +168,7 @@ impl ImageReader {
                 head.writer = self.written_ms.map(Writer::at);
                 head.incarnation = Some(incarnation);
                 head.lineage = std::mem::take(&mut self.lineage);
+                head.rights = std::mem::take(&mut self.rights).into();
                 head.keys = std::mem::take(&mut self.keys);
                 head.sessions = std::mem::take(&mut self.sessions);
                 head.forwards = std::mem::take(&mut self.forwards);
@@ -190,6 +201,23 @@ mod tests {
     use super::*;
     use crate::durable::image::KindImage;
     use crate::state::keys::tests::{in_series, write};
+
+    #[test]
+    fn a_checkpoint_has_the_rights_in_their_order() {
+        let (mut head, mut reader) = (Head::default(), ImageReader::default());
+        let rights = ClusterRights {
+            version: 7,
+            is_founded: true,
+            entries: vec!["b".into(), "a".into()],
+            author: String::new(),
+        };
+        head.rights = Arc::new(rights.clone());
+        let image = head.image(BTreeMap::new(), BTreeMap::new(), KindImage::Owned);
+        for chunk in image.chunks() {
+            reader.push(&chunk.unwrap()).unwrap();
+        }
+        assert_eq!(*reader.restored(None).unwrap().head.rights, rights);
+    }
 
     #[test]
     fn a_checkpoint_has_the_keys() {

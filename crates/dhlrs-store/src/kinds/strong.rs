@@ -2,6 +2,7 @@
 //! replay its records.
 
 pub(crate) mod read_barrier;
+pub(crate) mod rights;
 pub(crate) mod timed_nodes;
 
 use std::collections::VecDeque;
@@ -12,6 +13,7 @@ use dhlrs_wire::{Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalK
 use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
 use crate::kinds::strong::read_barrier::Confirming;
+use crate::kinds::strong::rights::Rights;
 use crate::kinds::strong::timed_nodes::{TimedNodes, end_replaced_deadlines, replacing_attributes};
 use crate::planted::StrongFault;
 use crate::port::provenance::Currency;
@@ -40,6 +42,7 @@ pub(crate) struct Strong {
     pub(crate) committed_cursors: Cursors,
     /// The cursors after the commit group in flight.
     pub(crate) proposed_cursors: Cursors,
+    pub(crate) rights: Rights,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
     pub(crate) timed_nodes: TimedNodes,
@@ -58,6 +61,7 @@ impl Strong {
             reacts: false,
             committed_cursors: Cursors::default(),
             proposed_cursors: Cursors::default(),
+            rights: Rights::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),
             timed_nodes: TimedNodes::default(),

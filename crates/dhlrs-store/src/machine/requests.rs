@@ -158,6 +158,7 @@ impl Store {
             }
             Request::Gap(notice) => self.take_gap_notice(id, &notice, out),
             Request::Probe(probe) => self.take_probe(id, caller, &probe, out),
+            Request::Rights(change) => self.ask_rights(id, change, out),
             Request::AcceptSource => self.accept_source(id, out),
             Request::Attributions(events) => ask_kind(self, KindRequest::Attributions(events), out),
             Request::SignedAttributions(wanted) => {

@@ -116,6 +116,10 @@ impl Store {
                 let image = self.committed_image();
                 self.serving.forwards.hold_image(image);
             }
+            StrongInput::ReportRights => {
+                strong.rights.is_reported = true;
+                self.confirm_rights(out);
+            }
             StrongInput::LogFiles(files) => self.change_log.files = Some(files),
             StrongInput::State(state) => strong.state = state,
             StrongInput::Report(report) => {
@@ -152,7 +156,7 @@ impl Store {
             return Some(request);
         };
         match &request {
-            Request::OpenSession | Request::CloseSession { .. } => {
+            Request::OpenSession | Request::CloseSession { .. } | Request::Rights(Some(_)) => {
                 return self.judges(id, out).then_some(request);
             }
             Request::Checkpoint => {
@@ -193,6 +197,12 @@ impl Store {
             } => (caller, deadline_ms, request),
             Held::Question(question, held_ms) => {
                 return self.answer_question(now, id, (question, held_ms), out);
+            }
+            Held::Rights => {
+                if let Some(strong) = self.kind.strong_mut() {
+                    strong.rights.note_confirmed(out);
+                }
+                return;
             }
         };
         if !self.has_incarnation() {
@@ -241,6 +251,14 @@ impl Store {
     /// Switches to a new role. The commit groups of the previous role are answered and rolled back, so that head is the
     /// committed state.
     fn follow(&mut self, now: Time, role: Role, out: &mut Outputs) {
+        let is_new = self.role() != Some(&role);
+        self.roll_back_to(now, role, out);
+        if is_new {
+            self.confirm_rights(out);
+        }
+    }
+
+    fn roll_back_to(&mut self, now: Time, role: Role, out: &mut Outputs) {
         let (state, serving) = (&mut self.state, &mut self.serving);
         let Some(strong) = self.kind.strong_mut() else {
             return;
@@ -251,6 +269,8 @@ impl Store {
             serving.forwarding(state).stand_by();
         }
         strong.committed_cursors = state.head.cursors();
+        state.head.rights = strong.rights.committed.clone();
+        strong.rights.proposed_in = 0;
         state.head.deadlines.take_back();
         state.head.deadlines.sweep = Sweep::Done;
         if !state.tickets.has_records() {
@@ -298,6 +318,9 @@ impl Store {
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
         strong.note_committed(sealed.ticket.number);
+        if strong.rights.proposed_in <= sealed.ticket.number {
+            strong.rights.commit(&self.state.head.rights, out);
+        }
         strong.committed_cursors = std::mem::take(&mut strong.proposed_cursors);
         self.serving
             .forwards
@@ -395,6 +418,7 @@ impl Store {
     fn publish_head(&mut self, now: Time, out: &mut Outputs) {
         if let Some(strong) = self.kind.strong_mut() {
             strong.incarnation = self.state.head.incarnation;
+            strong.rights.commit(&self.state.head.rights, out);
         }
         let head = &self.state.head;
         let sealed = (self.state.tickets).seal_unlogged(head.bag.snapshot(), head.revision);
@@ -429,6 +453,7 @@ impl Store {
                 cursors.clone_from(&strong.committed_cursors);
             }
             head.incarnation = strong.incarnation;
+            head.rights = strong.rights.committed.clone();
             strong.take_back_from(&mut head.sessions);
         }
         self.serving
@@ -456,6 +481,7 @@ fn reads_present(request: &Request) -> bool {
         | Request::WatchSearch(_)
         | Request::SearchAgain(_)
         | Request::ChangeLog(_)
+        | Request::Rights(None)
         | Request::TimeToLive { .. }
         | Request::ExpiringPaths { .. } => true,
         _ => false,

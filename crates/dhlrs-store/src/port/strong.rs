@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use dhlrs_path::NodeName;
+use dhlrs_wire::access::ClusterRights;
 
 use crate::durable::image::Image;
 use crate::port::kept_log::LogSource;
@@ -47,6 +48,8 @@ pub enum StrongInput {
     Report(Box<dhlrs_wire::MemberReport>),
     /// The facts about the group have changed.
     Group(GroupFacts),
+    /// The process enforces the rights of this store, and needs [`StrongOutput::Rights`] from now on.
+    ReportRights,
     /// The files of the member's log, from which the store reads its history.
     LogFiles(Arc<dyn LogSource>),
 }
@@ -109,6 +112,28 @@ pub enum StrongOutput {
     Drain(bool),
     /// The state of the memory of the process has changed.
     Memory(MemoryState),
+    /// The committed rights or their standing have changed. This output precedes each answer that depends on the change.
+    Rights(RightsView),
+}
+
+/// The rights of a cluster, at a member that has caught up with them at least once.
+#[derive(Clone, Debug)]
+pub struct RightsView {
+    /// The committed rights.
+    pub rights: Arc<ClusterRights>,
+    /// Whether the member may lack changes.
+    pub standing: RightsStanding,
+}
+
+/// How a member stands to the newest rights of its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RightsStanding {
+    /// The member has caught up with its present leader.
+    Current,
+    /// The member has a new leader, and has yet to apply the changes that it has missed.
+    CatchingUp,
+    /// The member knows no leader.
+    CutOff,
 }
 
 /// The role of a strong store in its Raft group.

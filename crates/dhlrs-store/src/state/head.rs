@@ -2,9 +2,11 @@
 //! against head, and readers do not see it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_bag::{Bag, Changes, NodeId};
 use dhlrs_trigger::Lost;
+use dhlrs_wire::access::ClusterRights;
 use dhlrs_wire::{Incarnation, Revision};
 
 use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
@@ -31,6 +33,8 @@ pub(crate) struct Head {
     pub(crate) sessions: Sessions,
     pub(crate) keys: Keys,
     pub(crate) deadlines: Deadlines,
+    /// The rights of the cluster, if this is its first strong store.
+    pub(crate) rights: Arc<ClusterRights>,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     /// Nodes that no binding covers any more, including their descendants. Removed nodes are dropped from the set with
@@ -171,7 +175,11 @@ impl Head {
                 return Ok(Some((changes, lost)));
             }
             Record::Writer(writer) => self.writer = Some(writer),
-            Record::Raised { revision } => self.revision = self.revision.max(revision),
+            Record::Raised { revision } => {
+                self.revision = self.revision.max(revision);
+                Arc::make_mut(&mut self.rights).suspend(revision);
+            }
+            Record::Rights(change) => Arc::make_mut(&mut self.rights).apply(change),
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
             Record::Deadlines(record) => self.deadlines.apply(&self.bag, record, 0),
@@ -280,6 +288,7 @@ impl Head {
                 .filter(|id| self.bag.node_by_id(*id).is_some())
                 .collect(),
             deadlines: self.deadlines.image(),
+            rights: self.rights.clone(),
             tree: self.bag.snapshot(),
             kind,
             role: Default::default(),

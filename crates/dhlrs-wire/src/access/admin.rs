@@ -14,11 +14,7 @@ const ENROLMENT: Domain = Domain::new("dhlrs 1 enrolment");
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminRequest {
     List,
-    Edit {
-        edit: AccessEdit,
-        /// Whether the receiving cluster member also asks all other members to apply the edit.
-        at_all_members: bool,
-    },
+    Edit(AccessEdit),
     /// Adds an owned store.
     AddStore {
         #[serde(with = "text")]
@@ -46,14 +42,14 @@ pub enum AdminRequest {
     Principals {
         name: Option<String>,
     },
-    /// Asks for the rights of all keys. The reply omits the rights if they match this [digest](KeyRights::digest).
-    Rights {
-        unless: Option<[u8; 32]>,
+    /// Asks for the rights of all keys.
+    Rights,
+    /// Asks a member for the content of its own access file, to found the rights of its cluster.
+    OwnFile,
+    /// Waits until a member enforces this version of the cluster's rights, and has updated its access file.
+    AwaitRights {
+        version: u64,
     },
-    /// Asks a cluster member to copy its access rights table to the other members.
-    Push,
-    /// Replaces this member's rights with another member's. Removals that the other member has missed stay in force.
-    Replace(KeyRights),
     /// Like `AddStore`, for a replicated store with options.
     AddReplica {
         #[serde(with = "text")]
@@ -115,8 +111,9 @@ pub enum AdminReply {
     },
     Welcome(Welcome),
     Principals(Vec<Principal>),
-    /// `None`: the rights match the digest in the request.
-    Rights(Option<KeyRights>),
+    Rights(KeyRights),
+    /// `None`: the file does not exist.
+    OwnFile(Option<String>),
     /// One sentence for each line.
     UnmetLines(Vec<String>),
 }
@@ -126,7 +123,7 @@ pub struct AccessChange {
     pub has_changed: bool,
     /// The grants that this node could not revoke or narrow along with the rights, as pairs of store and key.
     pub grants: Vec<(String, PublicKey)>,
-    /// The outcome at each of the other cluster members.
+    /// The outcome at each member of the cluster, once the change is committed.
     pub members: Vec<MemberOutcome>,
     /// Effects that the admin may not expect, each with its remedy.
     pub notes: Vec<(String, String)>,
@@ -135,7 +132,7 @@ pub struct AccessChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberOutcome {
     pub member: String,
-    /// Why the edit failed at this member. `None`: the member has applied the edit.
+    /// Why the member has not confirmed the change. `None`: the member enforces it.
     pub refusal: Option<Refusal>,
 }
 

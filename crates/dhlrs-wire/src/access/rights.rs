@@ -1,4 +1,4 @@
-//! The content of an access file, as the members of a cluster compare it.
+//! The listed and the removed keys of a node.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::text;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRights {
-    /// All access-file lines except pending invitations, which are local to one node.
+    /// All access-file lines except pending invitations.
     #[serde(with = "text::list")]
     pub lines: Vec<KeyLine>,
     /// The removal records, oldest first.
@@ -36,18 +36,6 @@ impl KeyRights {
             .filter(|line| line.invited_until.is_none())
             .collect();
         Self { lines, removals }
-    }
-
-    /// Returns an order-independent hash of the lines and removal counts.
-    #[must_use]
-    pub fn digest(&self) -> [u8; 32] {
-        let lines = self.lines.iter().map(|line| format!("{line}\n"));
-        let counts = self
-            .removals
-            .iter()
-            .map(|noted| format!("{} {}\n", noted.key, noted.count));
-        let sorted = String::from_iter(BTreeSet::from_iter(lines.chain(counts)));
-        blake3::hash(sorted.as_bytes()).into()
     }
 
     /// The keys that have a removal record and no line.

@@ -1,266 +1,303 @@
-//! The members of a cluster compare their access files.
+//! A cluster keeps its rights in its log, and each member's access file is a copy that an operator may edit.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
 
-use dhlrs_process_testkit::until;
+use dhlrs_process_testkit::{Random, repetitions, until};
 
-use super::{Office, words};
+use super::words;
 use crate::cluster::member::{Member, Site};
 use crate::desk::says;
+use crate::world::Done;
+
+const FILES: [&str; 3] = ["a", "b", "c"];
+
+/// Three members with fixed addresses, and the access files [`FILES`].
+struct Shop {
+    members: [Option<Member>; 3],
+    files: [&'static str; 3],
+    /// The line of the user's key.
+    admin: String,
+    site: Site,
+}
 
 #[test]
-fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
-    let site = Site::new();
-    let run = |member: &Member, line: &str| site.dhlrs_at(member, &words(line));
-    let [gone, back, less, new] = ["gone", "back", "less", "new"].map(|name| {
-        let key = site.world.dhlrs(&["key", "--identity", name]).ok();
-        format!("{}={name}/main", key.trim())
-    });
-    let admin = format!("{} admin", site.world.dhlrs(&["key"]).ok().trim());
-    let start = |file: &str| {
-        site.world.file(
-            file,
-            format!("{admin}\n{gone} write shop\n{back} admin\n{less} write shop/x shop/y\n"),
-        );
-        start(&site, file)
-    };
-    let [a, b, c] = ["a", "b", "c"].map(start);
-    until("all are members", || {
-        run(&a, "cluster members").out.matches("voter").count() == 2
-    });
-    drop(c);
-    until("the member is away", || {
-        run(&a, "access push").out.contains("it is unreachable")
-    });
-    for edit in [
-        "rm gone",
-        "rm back",
-        &format!("add {back} read shop"),
-        "rm less shop/y",
-        &format!("add {new} read shop"),
-    ] {
-        says(
-            &run(&a, &format!("access {edit}")),
-            1,
-            &["some members have not received"],
-        );
+fn members_that_were_away_admit_no_removed_key_and_refuse_no_added_one() {
+    let mut shop = Shop::new();
+    shop.start_with(["", "", ""]);
+    let mut random = Random::new(130);
+    shop.run(
+        0,
+        &format!("access add {}", shop.line("key-0", "write shop")),
+    )
+    .ok();
+    for round in 0..repetitions(4, 40) {
+        let (old, new) = (format!("key-{round}"), format!("key-{}", round + 1));
+        let away = random.below(3);
+        let [first, second] = [(away + 1) % 3, (away + 2) % 3];
+        let is_frozen = round % 2 == 1;
+        if is_frozen {
+            shop.member(away).signal("-STOP");
+        } else {
+            shop.members[away] = None;
+        }
+        until("the others have a leader", || {
+            shop.run(first, "set shop/any/shop/round 1").code == 0
+        });
+        shop.run(first, &format!("access rm {old}")).ok();
+        shop.write(second, &old).fails(3);
+        shop.run(
+            second,
+            &format!("access add {}", shop.line(&new, "write shop")),
+        )
+        .ok();
+        shop.write(first, &new).ok();
+
+        // Both commands are at the door when the member returns.
+        if !is_frozen {
+            shop.spawn(away);
+        }
+        let commands = [
+            format!("set shop/any/shop/intruder {old} --identity {old}"),
+            format!("get shop/any/shop/round --identity {old}"),
+        ];
+        let intruders = commands.map(|line| shop.command(away, &line).spawn().unwrap());
+        if is_frozen {
+            shop.member(away).signal("-CONT");
+        } else {
+            shop.write(away, &new).ok();
+        }
+        for intruder in intruders {
+            let done = Done::of(intruder);
+            assert_ne!(done.code, 0, "{done:?}");
+        }
+        until("the member has caught up", || {
+            shop.run(away, "get shop/any/shop/round").code == 0
+        });
+        shop.write(away, &new).ok();
+        shop.write(away, &old).fails(3);
+        shop.run(first, "get shop/any/shop/intruder").fails(1);
+    }
+}
+
+#[test]
+fn an_edit_of_one_file_reaches_every_member_and_every_file() {
+    let mut shop = Shop::new();
+    let [kim, lee] = ["kim", "lee"].map(|name| shop.line(name, "write shop"));
+    shop.start_with([&kim, &kim, &kim]);
+    shop.set_file(1, &lee);
+    shop.until_rights_are(&[&lee]);
+    for at in 0..3 {
+        until("the file is a copy", || {
+            shop.file_lines(at) == shop.with_admin(&[&lee])
+        });
+        shop.write(at, "lee").ok();
+        shop.write(at, "kim").fails(3);
     }
 
-    let c = start("c");
-    let lines = |member: &Member| {
-        let mut lines = Vec::from_iter(run(member, "access list").ok().lines().map(str::to_owned));
-        lines.sort();
-        lines
-    };
-    let differs = |member: &&Member| {
-        run(member, "status --json")
-            .out
-            .contains(r#""kind":"rights_differ""#)
-    };
-    c.says("rights of new/main");
-    until("all report it", || [&a, &b, &c].iter().all(differs));
-    let mut kept = [
-        admin.clone(),
-        format!("{back} read shop"),
-        format!("{less} write shop/x"),
-    ];
-    kept.sort();
-    assert_eq!(lines(&c), kept);
-    run(&c, "set shop/any/shop/x 1 --identity gone").fails(3);
-
-    run(&a, "access push").ok();
-    assert_eq!(lines(&c), lines(&a));
-    until("none reports it", || ![&a, &b, &c].iter().any(differs));
-
-    let text = fs::read_to_string(site.world.path("b")).unwrap();
-    site.world
-        .file("b", text.replace(&format!("{new} read shop\n"), ""));
-    run(&b, "access push").ok();
-    assert_eq!([lines(&a), lines(&c)], [kept.clone(), kept]);
+    // An edit while the member is down counts too.
+    shop.members[2] = None;
+    shop.set_file(2, &kim);
+    shop.spawn(2);
+    shop.until_rights_are(&[&kim]);
 }
 
 #[test]
-fn all_members_get_the_new_key_of_a_returning_copy() {
-    let site = Site::new();
-    let ([a, b, _c], _) = members_that_list_kim(&site);
-    let run = |member: &Member, line: &str| site.dhlrs_at(member, &words(line)).ok();
-    let root = site.world.dhlrs(&words("key --identity root")).ok();
-    let line = format!("--name van/main --data van --store log=replicated,root={root}");
-    let old = site.world.serve(&words(&line));
-    let old_key = old.key.clone();
-    old.terminate();
-    run(&a, &format!("access add {old_key}=van read shop"));
-    let invitation = run(&a, "invite van --read shop");
-    let van = site
+fn an_edit_that_waited_at_a_stopped_member_does_not_undo_a_removal() {
+    let mut shop = Shop::new();
+    let kim = shop.line("kim", "write shop");
+    shop.start_with(["", "", ""]);
+    shop.members[2] = None;
+    for at in [0, 2] {
+        shop.set_file(at, &kim);
+    }
+    until("the key is added", || shop.write(1, "kim").code == 0);
+    shop.run(1, "access rm kim").ok();
+    shop.spawn(2);
+    shop.member(2).ready();
+    shop.until_rights_are(&[]);
+    until("the status lists the line", || {
+        shop.unadopted(0).contains(kim.trim())
+    });
+}
+
+#[test]
+fn the_first_rights_are_the_lines_of_every_file_and_the_status_lists_the_rest() {
+    let mut shop = Shop::new();
+    let [kim, lee, max] = ["kim", "lee", "max"].map(|name| shop.line(name, "write shop"));
+    shop.start_with([
+        &format!("{kim}{lee}"),
+        &format!("{max}{kim}"),
+        &format!("{lee}{kim}"),
+    ]);
+    shop.until_rights_are(&[&kim]);
+    for at in 0..3 {
+        until("the status lists the rest", || {
+            let problem = shop.unadopted(at);
+            problem.contains(lee.trim()) && problem.contains(max.trim())
+        });
+    }
+    shop.write(0, "lee").fails(3);
+    shop.run(0, &format!("access add {lee}")).ok();
+    shop.run(1, "access rm max").ok();
+    assert_eq!(shop.unadopted(2), "");
+    shop.until_rights_are(&[&kim, &lee]);
+}
+
+#[test]
+fn without_a_quorum_only_the_admins_of_the_file_read_the_status() {
+    let mut shop = Shop::new();
+    let [kim, boss] = [shop.line("kim", "write"), shop.line("boss", "admin")];
+    let lines = format!("{kim}{boss}");
+    shop.start_with([&lines, &lines, &lines]);
+    shop.members = [None, None, None];
+    shop.spawn(0);
+    let status = || shop.run(0, "status --json --identity boss");
+    until("the admin reads the status", || {
+        status().out.contains(r#""kind":"no_leader""#)
+    });
+    says(
+        &shop.run(0, "access rm kim --identity boss"),
+        4,
+        &["has not caught up"],
+    );
+    let via = shop.site.url(0);
+    let refused = shop.site.world.dhlrs(&[
+        "status",
+        "--identity",
+        "kim",
+        "--via",
+        &via,
+        "--timeout",
+        "1s",
+    ]);
+    says(&refused, 4, &["has not caught up"]);
+    shop.spawn(1);
+    shop.write(0, "kim").ok();
+}
+
+#[test]
+fn a_recovery_readmits_no_key_that_the_present_file_lacks() {
+    let mut shop = Shop::new();
+    let [kim, lee, max] = ["kim", "lee", "max"].map(|name| shop.line(name, "write shop"));
+    let lines = format!("{kim}{lee}");
+    shop.start_with([&lines, &lines, &lines]);
+    shop.site
         .world
-        .serve(&["--data", "van", "--join", invitation.trim()]);
-    until("the key is replaced", || {
-        let listed = run(&b, "access list");
-        listed.contains(&van.key) && !listed.contains(&old_key)
-    });
+        .dhlrs(&words("backup data-0/shop/1 backup"))
+        .ok();
+    shop.run(1, "access rm kim").ok();
+    shop.run(1, &format!("access add {max}")).ok();
+    shop.members = [None, None, None];
+    let restore = "rm -r data-? && mkdir -p data-0/shop && cp -r backup data-0/shop/1 && dhlrs cluster recover data-0/shop/1";
+    Done::of(shop.site.world.shell(restore).spawn().unwrap()).ok();
+    shop.spawn(0);
+    shop.member(0).ready();
+    shop.write(0, "kim").fails(3);
+    shop.spawn(1);
+    shop.spawn(2);
+    shop.until_rights_are(&[&lee, &max]);
+    assert_eq!(shop.unadopted(1), "");
 }
 
-/// Members with the files `a`, `b` and `c`, and the line that all of them have.
-fn members_that_list_kim(site: &Site) -> ([Member; 3], String) {
-    let key = site.world.dhlrs(&words("key --identity kim")).ok();
-    let line = format!("{}=kim/main read shop\n", key.trim());
-    let members = ["a", "b", "c"].map(|file| {
-        site.world.file(file, &line);
-        start(site, file)
-    });
-    until("all are members", || {
-        let pushed = site.dhlrs_at(&members[0], &words("access push"));
-        pushed.out.matches("has the change").count() == 3
-    });
-    (members, line)
-}
-
-fn start(site: &Site, file: &str) -> Member {
-    site.spawn(site.serve(&["--access", file, "--data", &format!("{file}-data")]))
-}
-
-fn admits_kim(site: &Site, member: &Member) -> bool {
-    site.dhlrs_at(member, &words("status --identity kim")).code == 0
+#[test]
+fn members_may_share_one_file() {
+    let mut shop = Shop::new();
+    shop.files = ["a"; 3];
+    let [kim, lee] = ["kim", "lee"].map(|name| shop.line(name, "write shop"));
+    shop.start_with(["", "", ""]);
+    for at in [0, 1, 2, 0] {
+        shop.run(at, &format!("access add {kim}")).ok();
+        shop.run((at + 1) % 3, "access rm kim").ok();
+    }
+    let mut file = File::options()
+        .append(true)
+        .open(shop.site.world.path("a"))
+        .unwrap();
+    file.write_all(lee.as_bytes()).unwrap();
+    shop.until_rights_are(&[&lee]);
+    assert_eq!(shop.file_lines(0), shop.with_admin(&[&lee]));
 }
 
 #[test]
 fn a_slow_writer_of_one_file_costs_no_key_its_rights() {
-    let site = Site::new();
-    let ([a, b, c], line) = members_that_list_kim(&site);
-    let mut writer = File::create(site.world.path("a")).unwrap();
-    b.says("rights of kim/main");
-    says(
-        &site.dhlrs_at(&a, &words("access push")),
-        3,
-        &["lists no key"],
-    );
-    assert_eq!(
-        [&a, &b, &c].map(|member| admits_kim(&site, member)),
-        [false, true, true]
-    );
-    drop(a);
-    let a = start(&site, "a");
-    assert!(!admits_kim(&site, &a));
-
-    writer.write_all(line.as_bytes()).unwrap();
-    until("the key is back", || admits_kim(&site, &a));
-    for file in ["a", "b", "c"] {
-        assert_eq!(fs::read_to_string(site.world.path(file)).unwrap(), line);
-    }
+    let mut shop = Shop::new();
+    let [kim, lee] = ["kim", "lee"].map(|name| shop.line(name, "write shop"));
+    shop.start_with([&kim, &kim, &kim]);
+    let mut writer = File::create(shop.site.world.path("a")).unwrap();
+    shop.member(0).says("it lists no key");
+    shop.members[0] = None;
+    shop.spawn(0);
+    shop.write(0, "kim").ok();
+    writer
+        .write_all(format!("{}{kim}{lee}", shop.admin).as_bytes())
+        .unwrap();
+    shop.until_rights_are(&[&kim, &lee]);
 }
 
 #[test]
 fn a_removal_holds_at_a_member_that_cannot_write_its_file() {
-    let site = Site::new();
-    let ([a, _b, c], line) = members_that_list_kim(&site);
-    let run = |member: &Member, line: &str| site.dhlrs_at(member, &words(line));
+    let mut shop = Shop::new();
+    let [kim, lee] = ["kim", "lee"].map(|name| shop.line(name, "write shop"));
+    shop.start_with([&kim, &kim, &kim]);
     // Unlike a file mode, a directory at the temporary file's path blocks root too.
-    fs::create_dir(site.world.path("c.dhlrs-draft")).unwrap();
-    says(
-        &run(&a, "access rm kim"),
-        1,
-        &["some members have not received"],
-    );
-    c.says("its key removals are in effect here");
-    assert!(!admits_kim(&site, &c));
-
-    site.world.file("c", line.replace("read", "write"));
-    until("the file is read again", || {
-        run(&c, "access list").ok().contains("write")
-    });
-    assert!(!admits_kim(&site, &c));
-
-    site.world.file("c", &line);
-    run(&a, &format!("access add {line}"));
-    until("the key is back", || admits_kim(&site, &c));
+    fs::create_dir(shop.site.world.path("c.dhlrs-draft")).unwrap();
+    let removal = shop.run(0, "access rm kim").ok();
+    assert_eq!(removal.matches("has the change").count(), 3, "{removal}");
+    shop.members[2] = None;
+    shop.set_file(2, &format!("{kim}{lee}"));
+    shop.spawn(2);
+    shop.until_rights_are(&[&lee]);
+    shop.write(2, "kim").fails(3);
 }
 
 #[test]
-fn a_push_needs_one_source_shows_its_removals_and_asks_at_a_terminal() {
-    let site = Site::new();
-    let ([a, b, c], line) = members_that_list_kim(&site);
-    let (source, url) = a.ready();
+fn an_admin_that_removes_its_own_key_gets_the_answer() {
+    let mut shop = Shop::new();
+    let boss = shop.line("boss", "admin");
+    shop.start_with([&boss, &boss, &boss]);
     says(
-        &site.dhlrs(&words("access push")),
+        &shop.run(0, "access rm boss --identity boss"),
         0,
-        &["copies the access list of"],
+        &["no longer an admin"],
     );
-
-    site.world.file("a", line.replace("shop", "shop/open"));
-    says(
-        &site.dhlrs(&words("access push")),
-        3,
-        &["whose access lists differ"],
-    );
-    let push = ["access", "push", "--timeout", "60s", "--via", &url];
-    let shown = site.world.answering(&push, "n");
-    assert!(
-        shown.contains(&format!("copies the access list of {source}")),
-        "{shown}"
-    );
-    for member in [&b, &c] {
-        let loss = format!("{} loses: {}", member.ready().0, line.trim());
-        assert!(
-            shown.contains(&loss) && shown.contains("nothing was pushed"),
-            "{shown}"
-        );
-        assert_eq!(site.dhlrs_at(member, &words("access list")).ok(), line);
-    }
-
-    assert_eq!(
-        site.world
-            .answering(&push, "y")
-            .matches("has the change")
-            .count(),
-        3
-    );
-    assert!(
-        site.dhlrs_at(&c, &words("access list"))
-            .ok()
-            .contains("shop/open")
-    );
-
-    // The removal of the first push must not undo the rights of a push that follows at once.
-    let other = line.replace("shop", "shop/other");
-    site.world.file("a", &other);
-    let shown = site.world.answering(&[&push[..], &["--yes"]].concat(), "n");
-    assert_eq!(shown.matches("has the change").count(), 3, "{shown}");
-    for member in [&a, &b, &c] {
-        assert_eq!(site.dhlrs_at(member, &words("access list")).ok(), other);
-    }
+    shop.run(0, "status --identity boss").fails(3);
 }
 
 #[test]
-fn a_member_waits_while_an_absent_voter_may_have_the_only_file() {
-    let site = Site::new();
-    let ([a, b, c], line) = members_that_list_kim(&site);
-    drop((a, b, c));
-    let [a, b] = ["a", "b"].map(|file| {
-        fs::remove_file(site.world.path(file)).unwrap();
-        start(&site, file)
+fn all_members_get_the_new_key_of_a_returning_copy() {
+    let mut shop = Shop::new();
+    shop.start_with(["", "", ""]);
+    let world = &shop.site.world;
+    let root = world.dhlrs(&words("key --identity root")).ok();
+    let line = format!("--name van/main --data van --store log=replicated,root={root}");
+    let old = world.serve(&words(&line));
+    let old_key = old.key.clone();
+    old.terminate();
+    shop.run(0, &format!("access add {old_key}=van read shop"))
+        .ok();
+    let invitation = shop.run(0, "invite van --read shop").ok();
+    let van = world.serve(&["--data", "van", "--join", invitation.trim()]);
+    until("the key is replaced", || {
+        let listed = shop.run(1, "access list").ok();
+        listed.contains(&van.key) && !listed.contains(&old_key)
     });
-    for member in [&a, &b] {
-        member.says("may have an access file, but does not answer");
-        member.says("shop: waiting for the access file");
-    }
-    let status = site.dhlrs(&words("status --json")).out;
-    assert!(
-        status.contains(r#""kind":"rights_differ""#) && status.contains(r#""phase":"starting""#),
-        "{status}"
-    );
-    says(&site.dhlrs(&words("access rm kim")), 1, &["has not copied"]);
+}
 
-    let _c = start(&site, "c");
-    for member in [&a, &b] {
-        assert_eq!(site.dhlrs_at(member, &words("access list")).ok(), line);
+#[test]
+fn the_rights_outlive_all_files() {
+    let mut shop = Shop::new();
+    let kim = shop.line("kim", "write shop");
+    shop.start_with([&kim, &kim, &kim]);
+    shop.members = [None, None, None];
+    for (at, file) in FILES.into_iter().enumerate().take(2) {
+        fs::remove_file(shop.site.world.path(file)).unwrap();
+        shop.spawn(at);
     }
-    until("the problem is gone", || {
-        !site
-            .dhlrs(&words("status --json"))
-            .ok()
-            .contains(r#""kind":"rights_differ""#)
-    });
+    shop.member(1).ready();
+    shop.write(1, "kim").ok();
+    assert_eq!(shop.file_lines(1), shop.with_admin(&[&kim]));
 }
 
 #[test]
@@ -271,17 +308,105 @@ fn a_rolling_restart_adds_the_access_option() {
     members.iter().for_each(|member| drop(member.ready()));
     for file in ["a", "b", "c"] {
         drop(members.remove(0));
-        members.push(start(&site, file));
+        let data = format!("{file}-data");
+        members.push(site.spawn(site.serve(&["--access", file, "--data", &data])));
         members[2].ready();
         assert!(site.world.path(file).exists());
     }
 }
 
-#[test]
-fn only_a_member_pushes() {
-    says(
-        &Office::new().run("access push"),
-        3,
-        &["not a member of a cluster"],
-    );
+impl Shop {
+    fn new() -> Self {
+        let site = Site::new();
+        let admin = format!("{} admin\n", site.world.dhlrs(&["key"]).ok().trim());
+        Self {
+            members: [None, None, None],
+            files: FILES,
+            admin,
+            site,
+        }
+    }
+
+    /// Returns a line for the key in the file `name`.
+    fn line(&self, name: &str, permit: &str) -> String {
+        let key = self.site.world.dhlrs(&["key", "--identity", name]).ok();
+        format!("{}={name}/main {permit}\n", key.trim())
+    }
+
+    /// Writes the admin and these lines to a member's file.
+    fn set_file(&self, at: usize, lines: &str) {
+        self.site
+            .world
+            .file(self.files[at], format!("{}{lines}", self.admin));
+    }
+
+    fn start_with(&mut self, lines: [&str; 3]) {
+        (0..3).for_each(|at| self.set_file(at, lines[at]));
+        (0..3).for_each(|at| self.spawn(at));
+        (0..3).for_each(|at| drop(self.member(at).ready()));
+    }
+
+    fn spawn(&mut self, at: usize) {
+        let line = format!(
+            "--access {} --data data-{at} --listen {}",
+            self.files[at],
+            self.site.url(at)
+        );
+        self.members[at] = Some(self.site.spawn(self.site.serve(&words(&line))));
+        until("the member listens", || {
+            std::net::TcpStream::connect(&self.site.peers()[at]).is_ok()
+        });
+    }
+
+    fn member(&self, at: usize) -> &Member {
+        self.members[at].as_ref().unwrap()
+    }
+
+    fn command(&self, at: usize, line: &str) -> std::process::Command {
+        let line = format!("{line} --timeout 60s --via {}", self.site.url(at));
+        self.site.world.command(&words(&line))
+    }
+
+    fn run(&self, at: usize, line: &str) -> Done {
+        Done::of(self.command(at, line).spawn().unwrap())
+    }
+
+    /// Writes with the key in the file `name`.
+    fn write(&self, at: usize, name: &str) -> Done {
+        self.run(
+            at,
+            &format!("set shop/any/shop/by {name} --identity {name}"),
+        )
+    }
+
+    fn with_admin(&self, lines: &[&str]) -> BTreeSet<String> {
+        key_lines(&format!("{}{}", self.admin, lines.concat()))
+    }
+
+    fn file_lines(&self, at: usize) -> BTreeSet<String> {
+        key_lines(&fs::read_to_string(self.site.world.path(self.files[at])).unwrap())
+    }
+
+    #[track_caller]
+    fn until_rights_are(&self, lines: &[&str]) {
+        for at in 0..3 {
+            until("the member has the rights", || {
+                key_lines(&self.run(at, "access list").out) == self.with_admin(lines)
+            });
+        }
+    }
+
+    /// Returns the message of the problem `rights_not_adopted`, or an empty text.
+    fn unadopted(&self, at: usize) -> String {
+        let status = self.run(at, "status --json").out;
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        let mut problems = status["problems"].as_array().unwrap().iter();
+        let problem = problems.find(|problem| problem["kind"] == "rights_not_adopted");
+        problem.map_or_else(String::new, |problem| problem["message"].to_string())
+    }
+}
+
+fn key_lines(text: &str) -> BTreeSet<String> {
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    lines.map(str::to_owned).collect()
 }

@@ -71,7 +71,7 @@ fn a_start_needs_no_writable_home() {
 }
 
 #[test]
-fn a_key_waits_for_a_member_that_has_no_access_file_yet() {
+fn a_key_waits_for_a_member_that_has_no_rights_yet() {
     let site = Site::new();
     let start = || {
         let mut command = site.serve(&words("--size 2 --require-auth --access keys"));
@@ -103,7 +103,7 @@ fn a_key_waits_for_a_member_that_has_no_access_file_yet() {
     until("the reason is given", || {
         Done::of(waiting("500ms"))
             .err
-            .contains("admits only the cluster's key")
+            .contains("has not caught up with the rights")
     });
     site.world
         .file("keys", format!("{} read shop\n", kim.trim()));

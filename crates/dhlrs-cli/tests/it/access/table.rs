@@ -163,8 +163,8 @@ const NODE_REQUESTS: &[(&str, &str, &str)] = &[
     ("add replica", "", "a"),
     ("invite", "", "a"),
     ("enrol again", "", ""),
-    ("push", "", "a"),
-    ("replace", "", "a"),
+    ("own file", "", "a"),
+    ("await rights", "", "a"),
 ];
 
 const OF_REPLICAS: &[&str] = &[
@@ -189,8 +189,8 @@ const FUTILE: &[&str] = &[
     "refresh",
     "drain",
     "repair",
-    "push",
-    "replace",
+    "own file",
+    "await rights",
 ];
 
 #[tokio::test]

@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 39;
+pub(super) const VARIANTS: usize = 40;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -72,6 +72,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::SignedAttributions(_) => 36,
         R::Probe(_) => 37,
         R::AcceptSource => 38,
+        R::Rights(_) => 39,
     }
 }
 
@@ -151,6 +152,8 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (Writes(Path), R::OpenSession),
         (Writes(Path), R::Probe(Box::new(dhlrs_wire::ForwardProbe { forward: [1; 8], seen: None }))),
         (Writes(Store), R::AcceptSource),
+        (Reads(Store), R::Rights(None)),
+        (Admin, R::Rights(Some(Box::new(dhlrs_wire::access::ClusterRights::default().change_to(&[], ""))))),
         (Writes(Path), R::CloseSession { session: [1; 16] }),
         (Writes(Store), R::Blob(Box::new(BlobRequest::Put { id, index: 0, bytes: vec![1] }))),
         (Writes(Store), R::PruneBlobs { dry_run: false }),

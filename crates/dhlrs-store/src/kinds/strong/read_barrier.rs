@@ -31,6 +31,8 @@ pub(crate) enum Held {
     },
     /// A mirror's poll, and the time in ms for which it has waited for a change.
     Question(Question, u64),
+    /// The member's own check that it has the newest rights of its cluster.
+    Rights,
 }
 
 impl Confirming {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs::{Error, Identity, StoreHandle};
 use dhlrs_identity::{Ed25519Signer, SecretKey};
-use dhlrs_wire::access::{AccessEdit, AdminRequest, Holder, KeyRights};
+use dhlrs_wire::access::{AccessEdit, AdminRequest, Holder};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -99,15 +99,12 @@ pub(super) async fn at_node(store: &StoreHandle, request: &str) -> Option<Result
 fn admin_request(name: &str) -> AdminRequest {
     let holder = Holder::Key(Identity::from_seed([3; 32]).key(), None);
     let permits = vec!["read main".parse().unwrap()];
-    let edit = |edit| AdminRequest::Edit {
-        edit,
-        at_all_members: false,
-    };
+    let edit = AdminRequest::Edit;
     match name {
         "welcome" => AdminRequest::Welcome,
         "list" => AdminRequest::List,
         "principals" => AdminRequest::Principals { name: None },
-        "rights" => AdminRequest::Rights { unless: None },
+        "rights" => AdminRequest::Rights,
         "add line" => edit(AccessEdit::Add { holder, permits }),
         "remove line" => edit(AccessEdit::Remove {
             holder,
@@ -132,12 +129,8 @@ fn admin_request(name: &str) -> AdminRequest {
             let signer = |byte| Ed25519Signer::new(SecretKey::from_bytes([byte; 32]));
             AdminRequest::enrol_again(&signer(4), &signer(1), &super::user().key())
         }
-        "push" => AdminRequest::Push,
-        "replace" => {
-            // The admin keeps its line, and so its link.
-            let line = format!("{} admin", super::user().key());
-            AdminRequest::Replace(KeyRights::new([line.parse().unwrap()], Vec::new()))
-        }
+        "own file" => AdminRequest::OwnFile,
+        "await rights" => AdminRequest::AwaitRights { version: 1 },
         _ => unreachable!("{name}"),
     }
 }
