@@ -24,6 +24,8 @@ const PAUSE_MIN: Duration = Duration::from_secs(2);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 /// The pause is at least this multiple of the time that listing the files has taken.
 const PAUSE_FACTOR: u32 = 200;
+/// The pause is at most this long, also after a round that the system has held up.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The upkeep of all stores of one node.
 pub(crate) struct Upkeep {
@@ -93,7 +95,7 @@ impl Upkeep {
             if reported.await.is_err() {
                 return;
             }
-            sleep(pause.max(self.listing_time * PAUSE_FACTOR)).await;
+            sleep((self.listing_time * PAUSE_FACTOR).clamp(pause, PAUSE_MAX)).await;
             pause = PAUSE_MIN.min(pause * 2);
         }
     }
@@ -111,7 +113,11 @@ impl Upkeep {
                 let trim = |own: &StoreFiles| own.history.trim(since_ms, written_ms).err();
                 errors.extend(stores.iter().filter_map(trim));
             }
-            None => self.trim_recent(&stores, &mut errors),
+            None => {
+                // A store whose files cannot be listed reports that itself, and its history does not grow.
+                errors.clear();
+                self.trim_recent(&stores, &mut errors);
+            }
         }
         let mut bytes = 0;
         let mut is_left_over = false;

@@ -107,7 +107,7 @@ impl<V: Vfs> LogHistory<V> {
             match joined.last_mut() {
                 Some(last)
                     if last.log_bytes < bytes_min
-                        && !self.has_gap(&segments, last.from, period.from)? =>
+                        && matches!(self.has_gap(&segments, last.from, period.from), Ok(false)) =>
                 {
                     self.remove_files(&period.checkpoint)?;
                     last.log.extend(period.log);
@@ -159,6 +159,7 @@ impl<V: Vfs> LogHistory<V> {
         Ok(false)
     }
 
+    /// Returns the last batch of a segment that can be read.
     fn last_batch(&self, segment: &Segment) -> Result<u64, StorageError> {
         let mut reader = self.segment_reader(segment)?;
         while let Found::Frame(_) = reader.next()? {}
