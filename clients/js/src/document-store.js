@@ -54,7 +54,7 @@ const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
  */
 
 /**
- * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
+ * `at` is a past time, a revision or a history `stamp`. In a replicated store, `reach` is a `token` of another replica to wait for.
  *
  * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */

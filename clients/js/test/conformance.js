@@ -17,6 +17,8 @@ export const setup = read("node.json");
 export function execute(store, { op, path, value, gives, ...options }, Decimal) {
   const verbs = {
     get: () => store.get(path),
+    get_at: () => store.get(path, { at: value }),
+    set_revision: async () => (await store.set(path, value)).revision,
     set: () => store.set(path, value),
     save: () => store.set(path, value, options),
     restore: () => store.restoreRecord(path),

@@ -17,7 +17,7 @@
  * @typedef {{ files?: boolean }} FileOptions
  */
 /**
- * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
+ * `at` is a past time, a revision or a history `stamp`. In a replicated store, `reach` is a `token` of another replica to wait for.
  *
  * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */
@@ -336,7 +336,7 @@ export type FileOptions = {
     files?: boolean;
 };
 /**
- * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
+ * `at` is a past time, a revision or a history `stamp`. In a replicated store, `reach` is a `token` of another replica to wait for.
  */
 export type GetOptions = ReadOptions & FileOptions & {
     at?: string | Date | Timestamp;

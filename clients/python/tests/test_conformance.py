@@ -23,6 +23,8 @@ CASES = [case for file in sorted(FOLDER.glob("cases/*")) for case in json.loads(
 def execute(store, op, path=None, value=None, gives=None, **options):
     verbs = {
         "get": lambda: store.get(path),
+        "get_at": lambda: store.get(path, at=value),
+        "set_revision": lambda: str(store.set(path, value)),
         "set": lambda: store.set(path, value),
         "save": lambda: store.set(path, value, **options),
         "restore": lambda: store.restore_record(path),

@@ -80,8 +80,6 @@ pub enum FileErrorKind {
     NoStore,
     /// The log lacks this revision.
     NoRevision,
-    /// The log has no timestamps for the changes around the requested time.
-    NoTimes,
     /// The log no longer contains the requested state.
     HistoryGone,
     /// The log contains the store's whole history, but not the requested state.

@@ -20,11 +20,10 @@ use dhlrs_bag::formats::{
     JsonDocumentWriter, LossKind, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
 };
 use dhlrs_bag::{Attributes, Row, Value, marks};
-use dhlrs_clock::Stamp;
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, GetBuilder, IntoPath, ReadBuilder, RowStream, StoreHandle};
 use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
 use dhlrs_reducer::FieldRecords;
-use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, View};
+use dhlrs_wire::{Note, PastPoint, ReadRow, RefusalKind, Revision, View};
 
 use self::attachments::Attachments;
 use self::format::OutputFormat;
@@ -54,7 +53,7 @@ struct ExportOptions {
     delimiter: Option<u8>,
     decimal_comma: bool,
     attachments: Option<PathBuf>,
-    at: Option<Stamp>,
+    at: Option<PastPoint>,
     /// `None`: the default timeout.
     timeout: Option<Duration>,
 }
@@ -140,9 +139,9 @@ impl Export {
         self
     }
 
-    /// Exports a replicated store as it was at this time.
-    pub fn at(mut self, stamp: Stamp) -> Self {
-        self.options.at = Some(stamp);
+    /// Exports the branch as it was at a time or a revision.
+    pub fn at(mut self, point: impl Into<PastPoint>) -> Self {
+        self.options.at = Some(point.into());
         self
     }
 

@@ -41,11 +41,12 @@ impl StoredHistory {
     pub fn open(dir: &FilePath, store: &StoreName) -> Result<Self, FileError> {
         let files = StoreFiles::open(&data_dir(dir)?, store, &Path::ROOT)?;
         let dir = data_dir(&files.dir)?;
-        let log = source(dir.kept_history(store.as_str())?, store, files.is_strong);
+        let log = files.source.clone();
         let attributions = attribution_source(dir.attributions(store.as_str())?);
         if !files.is_strong {
-            let events = files
-                .read_newest()?
+            let newest = files.log.read_newest();
+            let events = newest
+                .map_err(|cause| files.unreadable(&cause))?
                 .into_events(log.clone(), attributions.clone());
             if let Some(events) = events.map_err(|cause| files.unreadable(&cause))? {
                 return Ok(Self::Events(StoredEvents(Box::new(events))));
@@ -108,7 +109,11 @@ impl StoredChanges {
     not(feature = "cluster"),
     expect(unused_variables, reason = "only members have strong stores")
 )]
-fn source(files: KeptHistory<OsVfs>, store: &StoreName, is_strong: bool) -> Arc<dyn LogSource> {
+pub(crate) fn source(
+    files: KeptHistory<OsVfs>,
+    store: &StoreName,
+    is_strong: bool,
+) -> Arc<dyn LogSource> {
     #[cfg(feature = "cluster")]
     if is_strong {
         return dhlrs_raft::member_log_source(files, store.clone());

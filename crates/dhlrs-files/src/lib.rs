@@ -59,6 +59,7 @@ pub use dhlrs_storage::{
 pub use backup::{Backup, BackupReport};
 pub use dhlrs_json::difference::{PlannedChange, PlannedChangeKind, PlannedState};
 pub use dhlrs_store::BranchChange;
+pub use dhlrs_wire::PastPoint;
 pub use error::{FileError, FileErrorKind};
 pub use export::format::OutputFormat;
 #[doc(hidden)]
@@ -76,7 +77,6 @@ pub use import::report::{ImportReport, SKIPPED_REASONS_MAX, SkippedNodes};
 pub use manifest::IncompleteFile;
 pub use note::FileNote;
 pub use note::ambiguities::{Doubt, DoubtKind};
-pub use past::PastPoint;
 #[doc(hidden)]
 pub use past::is_of_member;
 pub use restore::{Restore, RestoreReport};

@@ -2,6 +2,7 @@
 
 pub(crate) mod earlier;
 mod rules;
+mod source;
 mod target_state;
 
 use std::collections::BTreeMap;
@@ -11,15 +12,15 @@ use std::time::Duration;
 use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition, Timestamp};
 use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS, Trail};
-use dhlrs_wire::{EXTRAS_MAX, RESTORED_WITHOUT_REACTIONS, RefusalKind, Revision, View};
+use dhlrs_store::{BranchChange, NEIGHBOURS_MAX, RESTORED_WITH_REACTIONS};
+use dhlrs_wire::{EXTRAS_MAX, PastPoint, RESTORED_WITHOUT_REACTIONS, RefusalKind, Revision, View};
 
 use self::earlier::Earlier;
 use self::rules::DependentRules;
-use self::target_state::{NEIGHBOURS_MAX, Wanted};
+use self::source::{REPLAY_TIMEOUT_MIN, Source};
+use self::target_state::Wanted;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
-use crate::past::{PastPoint, StoreFiles, data_dir};
 use crate::progress::Progress;
 use crate::stored::stored;
 use dhlrs_json::difference::PlannedChange;
@@ -27,8 +28,8 @@ use dhlrs_json::difference::{in_one, in_parts};
 
 /// Restores an earlier state of one branch in a running store, with its attachments and deadlines.
 ///
-/// Only the difference is written, as ordinary changes, and in one revision if it fits a transaction. The earlier state of the
-/// whole store is read into memory.
+/// Only the difference is written, as ordinary changes, and in one revision if it fits a transaction. The process that reads the
+/// history holds the earlier state of the whole store in memory.
 ///
 /// By default, rules on the store's node or cluster do not react to restored data: they treat the resulting matches as
 /// already handled. See [`react`](Self::react).
@@ -37,7 +38,8 @@ use dhlrs_json::difference::{in_one, in_parts};
 pub struct Restore {
     store: StoreHandle,
     path: Result<Path<'static>, ParsePathError>,
-    dir: PathBuf,
+    /// The directory with the history. `None`: the store's node reads its own history.
+    dir: Option<PathBuf>,
     at: Option<PastPoint>,
     /// The target path. `None`: the branch is restored at `path`.
     to: Option<Result<Path<'static>, ParsePathError>>,
@@ -73,7 +75,7 @@ pub struct RestoreReport {
     /// The reacting rules of the store's node that depend on the written branch, each as `STORE/RULE`. Empty if there
     /// are no edits.
     pub rules: Vec<String>,
-    /// The last revisions in the directory that changed the branch: at most five, newest first. Filled only if the
+    /// The last revisions in the history that changed the branch: at most five, newest first. Filled only if the
     /// restore found no difference.
     pub last_changes: Vec<BranchChange>,
     /// Results that the caller may not expect.
@@ -84,9 +86,18 @@ impl Restore {
     /// Describes a restore of the branch at `path`. `dir` is a backup, or the data directory of the running node.
     pub fn new(store: &StoreHandle, path: impl IntoPath, dir: impl Into<PathBuf>) -> Self {
         Self {
+            dir: Some(dir.into()),
+            ..Self::from_history(store, path)
+        }
+    }
+
+    /// Describes a restore of the branch at `path` from the history that the store's node keeps. The store may be remote.
+    /// The caller needs the right to read the whole store.
+    pub fn from_history(store: &StoreHandle, path: impl IntoPath) -> Self {
+        Self {
             store: store.clone(),
             path: path.into_path(),
-            dir: dir.into(),
+            dir: None,
             at: None,
             to: None,
             reacts: false,
@@ -144,15 +155,16 @@ impl Restore {
     ///
     /// # Errors
     ///
-    /// If the directory has no data for the requested revision or time, or the branch cannot be restored, the error
+    /// If the history has no data for the requested revision or time, or the branch cannot be restored, the error
     /// kind gives the reason. After `RestoreWrite`, the branch may be partially restored.
     pub async fn run(self) -> Result<RestoreReport, FileError> {
         let path = self.path?;
         let to = self.to.transpose()?.unwrap_or_else(|| path.clone());
-        let name = self.store.address().store().clone();
+        let source = Source::open(&self.store, &path, self.dir, self.timeout).await?;
+        let past = source.earlier(self.at, to.clone()).await?;
         let mut restoring = Restoring {
             store: self.store,
-            path: &to.clone(),
+            path: &to,
             is_in_place: to == path,
             reason: if self.reacts {
                 RESTORED_WITH_REACTIONS
@@ -163,12 +175,6 @@ impl Restore {
             progress: self.progress,
             notes: self.notes,
         };
-        let (past, files) = reading(move || {
-            let files = StoreFiles::open(&data_dir(&self.dir)?, &name, &path)?;
-            Ok((Earlier::read(&files, self.at, &path, &to)?, files))
-        })
-        .await?;
-
         let (wanted, compared) = restoring.compare(&past).await?;
         if !past.is_replica && !compared.incarnation.continues(past.revision.incarnation) {
             restoring
@@ -193,7 +199,7 @@ impl Restore {
             return Err(FileError::new(FileErrorKind::RulesWouldReact, obstacle));
         }
         let last_changes = match edits == 0 && wanted.deadlines.is_empty() {
-            true => reading(move || last_changes(&files)).await?,
+            true => source.last_changes().await?,
             false => Vec::new(),
         };
         let revision = match self.dry_run {
@@ -219,30 +225,6 @@ impl Restore {
             notes: restoring.notes.all,
         })
     }
-}
-
-/// Reads the log on another thread.
-async fn reading<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, FileError> + Send + 'static,
-) -> Result<T, FileError> {
-    let outcome = tokio::task::spawn_blocking(read).await;
-    outcome.map_err(|cause| FileError::broke_off("reading the log", &cause))?
-}
-
-/// Returns the latest changes of the branch. To find a removal, it also reads the span of the log before that of the last
-/// change.
-fn last_changes(files: &StoreFiles) -> Result<Vec<BranchChange>, FileError> {
-    let trails = files.trails();
-    let changed =
-        trails.skip_while(|trail| trail.as_ref().is_ok_and(|own| own.last_changes.is_empty()));
-    let mut all = Trail::default();
-    for trail in changed.take(2) {
-        all.add_earlier(trail?);
-        if all.has_removal() {
-            break;
-        }
-    }
-    Ok(all.last_changes.into())
 }
 
 struct Restoring<'a> {
@@ -368,9 +350,15 @@ impl Restoring<'_> {
         Ok(())
     }
 
-    /// Uploads a blob from a file. Returns whether the file contained the blob.
+    /// Uploads a blob from a file. Without a file, the node looks in its own history. Returns whether the blob was found.
     async fn send(&mut self, blob: BlobId, file: Option<&PathBuf>) -> Result<bool, FileError> {
-        let Some(file) = file else { return Ok(false) };
+        let Some(file) = file else {
+            let revived = self
+                .store
+                .revive_attachment(blob)
+                .timeout(REPLAY_TIMEOUT_MIN);
+            return Ok(revived.await?);
+        };
         let content = tokio::fs::File::open(file)
             .await
             .map_err(|cause| FileError::unreadable(file, cause))?;

@@ -103,8 +103,7 @@ export class Details {
     };
     const [page, history, siblings, reasons] = await Promise.all([
       store.children(path, { limit: 0, signal }).catch(keepError),
-      // The history needs a token for the whole store.
-      isReplicated && root === "" ? store.history(path, { limit: HISTORY_EVENTS_MAX, signal }).catch(keepError) : undefined,
+      isReplicated ? store.history(path, { limit: HISTORY_EVENTS_MAX, signal }).catch(keepError) : undefined,
       isReplicated && path !== "" ? store.history(path, { siblings: true, limit: SIBLINGS_MAX, signal }).catch(keepError) : undefined,
       hasRules && root === "" && path.includes(".") ? store.why(path, { signal }).catch(keepError) : undefined,
     ]);
@@ -158,7 +157,7 @@ export class Details {
       node && typeof node.attrs.blob === "string" && part("Attachment", this.#attachment.view(node)),
       node && attributes(node, canEdit),
       history && part("History", writes(history, this.#path)),
-      !this.#scope.isReplicated && this.#scope.root === "" && this.#changesPart(),
+      !this.#scope.isReplicated && this.#changesPart(),
     );
   }
 }

@@ -184,24 +184,6 @@ pub(crate) fn target(
     }
 }
 
-/// Requires read access to the whole store, for responses that can reveal other paths. `why` begins the error message.
-pub(crate) fn check_whole_store(
-    principal: &Principal,
-    target: &Target,
-    why: &str,
-) -> Result<(), Failure> {
-    match principal
-        .scope(Right::Read, target.is_here)
-        .covers(target.store.store(), &Path::ROOT)
-    {
-        true => Ok(()),
-        false => Err(lacking_right(
-            &format!("{why} needs a token for the whole store"),
-            principal.permits(),
-        )),
-    }
-}
-
 pub(crate) fn check_place(
     principal: &Principal,
     right: Right,

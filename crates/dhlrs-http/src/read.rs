@@ -7,6 +7,7 @@ pub(crate) mod replicas;
 pub(crate) mod search;
 
 use std::io::Write;
+use std::time::UNIX_EPOCH;
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -15,16 +16,13 @@ use dhlrs_bag::formats::{
     JsonDocumentWriter, TypedJsonWriter, append_document, attributes_to_json,
 };
 use dhlrs_bag::{Attributes, Row, Value};
-use dhlrs_clock::Stamp;
 use dhlrs_json::document::value_json;
-use dhlrs_json::{chosen, match_json, moment, query_value};
+use dhlrs_json::{chosen, match_json, past_point, query_value};
 use dhlrs_node::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
-use dhlrs_wire::access::Principal;
-use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
+use dhlrs_wire::{PastPoint, ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 
-use crate::access::check_whole_store;
 use crate::read::items::ItemWriter;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
@@ -80,7 +78,7 @@ pub(crate) struct Document {
 pub(crate) struct Reader {
     pub(crate) form: Form,
     pub(crate) view: View,
-    pub(crate) at: Option<Stamp>,
+    pub(crate) at: Option<PastPoint>,
     pub(crate) search: Option<SearchBuilder>,
     /// Whether a list is read as the rows of its items.
     pub(crate) shows_items: bool,
@@ -120,7 +118,6 @@ impl Reader {
 
 pub(crate) async fn get(
     api: &Api,
-    principal: &Principal,
     target: &Target,
     request: &Parts,
     parameters: &Parameters,
@@ -129,20 +126,15 @@ pub(crate) async fn get(
     parameters.only(&[&OPTIONS[..], &search::OPTIONS].concat())?;
     let wrong = || {
         Failure::usage(
-            "the option `at` must be a time such as 2026-01-31T12:00:00Z, or a timestamp from the history",
+            "the option `at` must be a time such as 2026-01-31T12:00:00Z, a revision, or a `stamp` from the history",
         )
     };
     let at = parameters
         .text("at")
-        .map(|text| moment(text).ok_or_else(wrong))
+        .map(|text| past_point(text, UNIX_EPOCH.elapsed().unwrap_or_default()).ok_or_else(wrong))
         .transpose()?;
     if at.is_some() {
         target.path()?;
-        check_whole_store(
-            principal,
-            target,
-            "a bag node may have been moved from another path, so reading its earlier state",
-        )?;
     }
     let note = match (&target.selection, &search) {
         (Selection::Pattern(pattern), None) => target.handle(&api.node).shard_note(pattern).await,

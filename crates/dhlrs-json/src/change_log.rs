@@ -2,9 +2,9 @@
 
 use dhlrs_bag::Shown;
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_wire::{HistoryBound, LoggedChange};
+use dhlrs_wire::{HistoryBound, LoggedChange, PastPoint};
 
-use crate::replicas::{moment, time_text};
+use crate::replicas::{moment, moment_or_age, time_text};
 
 /// Formats a change as one JSON object. The fields that it shares with an event of a replica have the same names.
 #[must_use]
@@ -46,6 +46,16 @@ pub fn logged_change_json(change: &LoggedChange) -> String {
 #[must_use]
 pub fn history_bound(text: &str) -> Option<HistoryBound> {
     HistoryBound::parse(text).or_else(|| moment(text).map(HistoryBound::Time))
+}
+
+/// Parses a revision, a time, an age, or the `stamp` of an event or a change. `now` is the time since 1970.
+#[must_use]
+pub fn past_point(text: &str, now: std::time::Duration) -> Option<PastPoint> {
+    if let Some(HistoryBound::Change(position)) = HistoryBound::parse(text) {
+        return Some(PastPoint::Revision(position.revision.into()));
+    }
+    let revision = text.parse().ok().map(PastPoint::Revision);
+    revision.or_else(|| moment_or_age(text, now).map(PastPoint::Stamp))
 }
 
 /// Returns the JSON of a scalar, or that of a bag's number of descendants.

@@ -50,7 +50,7 @@ pub use transaction::{
     TransactionError, amount_from_json, amount_of_float, parse_path, parse_save, sum_from_json,
 };
 
-pub use change_log::{history_bound, logged_change_json};
+pub use change_log::{history_bound, logged_change_json, past_point};
 pub use duration::duration;
 pub use outcome::{note_value, notes_member, outcome_json, placed_members, sum_member};
 pub use replicas::{attributed_event_json, moment, moment_or_age};

@@ -10,6 +10,7 @@
 
 mod inspection;
 mod partial;
+mod revival;
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -401,7 +401,8 @@ impl Store {
                 }
             }),
             Input::Worked(Worked(Done::Replayed(id, page))) => {
-                self.change_log.finish(id, *page, out)
+                self.change_log
+                    .finish(&mut serving.reads, now, id, *page, out)
             }
             Input::Worked(Worked(Done::Spooled(result))) => {
                 serving.forwards.job_done(*result, out);

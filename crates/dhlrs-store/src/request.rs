@@ -49,6 +49,20 @@ impl Caller {
         }
     }
 
+    /// Whether the caller of a read of the history may see only a part of the store.
+    pub(crate) const fn is_scoped(&self) -> bool {
+        !self.scopes.is_empty()
+    }
+
+    /// Returns the branch to which a read of the history at `path` is limited: the narrowest scope on the request's
+    /// route. `None`: the caller may read the whole store.
+    pub(crate) fn scope_around(&self, path: &Path<'_>) -> Option<Path<'static>> {
+        let around = self.scopes.iter().filter(|scope| path.starts_with(scope));
+        let narrowest = around.max_by_key(|scope| scope.depth()).cloned();
+        let own = || path.without_query().into_owned();
+        self.is_scoped().then(|| narrowest.unwrap_or_else(own))
+    }
+
     /// Refuses a read if one of the caller's scopes would select a list item by its position. The root of `tree` is at
     /// the path `base` of the store.
     pub(crate) fn check_read(&self, tree: &Tree, base: &Path<'_>) -> Result<(), Refusal> {

@@ -110,7 +110,9 @@ impl BlobDisk<'_> {
 
     async fn answer(self, request: BlobRequest) -> Result<Option<BlobReply>> {
         let pieces = match request {
-            BlobRequest::Find(id) => return Ok(self.whole(id).await?.map(|_| BlobReply::Found)),
+            BlobRequest::Find(id) | BlobRequest::Revive(id) => {
+                return Ok(self.whole(id).await?.map(|_| BlobReply::Found));
+            }
             BlobRequest::Outline { id, .. } => {
                 return Ok(self.whole(id).await?.map(BlobReply::Outline));
             }

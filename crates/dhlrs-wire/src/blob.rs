@@ -44,6 +44,8 @@ pub enum BlobRequest {
         )]
         bytes: Vec<u8>,
     },
+    /// Like `Find`, but first takes a pruned blob back from the kept history.
+    Revive(BlobId),
 }
 
 /// The answer to a [`BlobRequest`].

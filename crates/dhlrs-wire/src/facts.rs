@@ -48,11 +48,17 @@ impl Request {
             Self::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::has_only_counts(name.as_str())) => {
                 (Store, Reads, NoPath)
             }
-            // These requests need access to the whole store. A view may ignore the path, and a node's history or a node
-            // id may refer to any path.
-            Self::History(_) => (Store, Reads, WholeStore),
-            Self::Attributions(_) => (Store, Reads, WholeStore),
-            Self::ChangeLog(_) | Self::SignedAttributions(_) => (Store, Reads, WholeStore),
+            // The store limits these answers to the scope of the caller.
+            Self::ChangeLog(log) => (Store, Reads, Matching(&log.pattern)),
+            Self::History(history) if !history.siblings => (Store, Reads, Subtree(&history.path)),
+            Self::Read(read) if matches!(read.tree, ReadTree::Past(_) | ReadTree::Revision(_)) => {
+                (Store, Reads, Selected(&read.selection))
+            }
+            // These requests need access to the whole store. A view may ignore the path, and an event or a node id may
+            // refer to any path.
+            Self::History(_) | Self::Attributions(_) | Self::SignedAttributions(_) => {
+                (Store, Reads, WholeStore)
+            }
             Self::Read(read) if read.tree != ReadTree::Present => (Store, Reads, WholeStore),
             Self::Watch(watch) if watch.node.is_some() => (Store, Reads, WholeStore),
             Self::Read(read) => (Store, Reads, Selected(&read.selection)),
@@ -93,7 +99,7 @@ impl Request {
 
             // A blob may be referenced from anywhere in the store.
             Self::Blob(blob) => match **blob {
-                BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
+                BlobRequest::Offer(_) | BlobRequest::Put { .. } | BlobRequest::Revive(_) => {
                     (Attachments, Uploads, WholeStore)
                 }
                 _ => (Attachments, Reads, WholeStore),
@@ -105,6 +111,19 @@ impl Request {
             target,
             effect,
             scope,
+        }
+    }
+
+    /// Whether the request reads the history of a store, so that the store must know any scope of its caller.
+    #[must_use]
+    pub fn reads_history(&self) -> bool {
+        match self {
+            Self::ChangeLog(_) | Self::History(_) => true,
+            Self::Read(read) => match &read.tree {
+                ReadTree::Reduced(name) => name.as_str() == views::HISTORY_CUT,
+                tree => tree.is_of_history(),
+            },
+            _ => false,
         }
     }
 }

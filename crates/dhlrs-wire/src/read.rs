@@ -6,7 +6,8 @@ use dhlrs_path::{ParsePathError, Path, Pattern};
 use serde::{Deserialize, Serialize};
 
 use crate::note::{NOTES_MAX, Note};
-use crate::revision::Revision;
+use crate::past_point::PastPoint;
+use crate::revision::{Revision, RevisionFrom};
 use crate::text;
 
 /// Maximum estimated size in bytes of a page's encoded rows. The first row is included regardless of its size.
@@ -51,17 +52,33 @@ pub struct Read {
     pub tree: ReadTree,
 }
 
-/// The tree that a read addresses. `Past` and `Reduced` trees contain no resolved values.
+/// The tree that a read addresses. Only `Present` contains resolved values.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum ReadTree {
     /// The current tree, to which writes apply.
     #[default]
     Present,
-    /// The tree of a replicated store as of this timestamp, built from the locally known events. If the requested path
-    /// did not exist at that time, the read returns the old state of the bag node that is now at the path.
+    /// The tree as of this timestamp. A replica builds it from the locally known events, and another store from its log.
+    /// If the requested path did not exist at that time, a caller without a scope gets the old state of the bag node
+    /// that is now at the path.
     Past(Stamp),
     /// The tree that the named reducer builds from a replicated store's events of custom kinds.
     Reduced(Name),
+    /// Like `Past`, at a revision in the store's log.
+    Revision(RevisionFrom),
+    /// The data for a restore of the path, encoded in the values of the rows. Without a point, it is that of the last
+    /// state that has the path.
+    Restorable(Option<PastPoint>),
+    /// The last revisions that have changed the path, encoded in the values of the rows.
+    LastChanges,
+}
+
+impl ReadTree {
+    /// Whether the tree is built from the history of the store.
+    #[must_use]
+    pub const fn is_of_history(&self) -> bool {
+        !matches!(self, Self::Present | Self::Reduced(_))
+    }
 }
 
 /// A cursor for the next page of a read.

@@ -70,7 +70,7 @@ pub fn subject(name: &str) -> Option<&'static str> {
 /// Whether a view reveals neither paths nor values of its store.
 #[must_use]
 pub fn has_only_counts(name: &str) -> bool {
-    matches!(name, TOKEN | REACHED | UNCONFIRMED)
+    matches!(name, TOKEN | REACHED | UNCONFIRMED | HISTORY_CUT)
 }
 
 /// Whether a tree of a rule store or a mirror can show the content of other stores.

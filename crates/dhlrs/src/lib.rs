@@ -160,8 +160,8 @@ pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
     BacklogReport, ChangePosition, HistoryBound, Incarnation, LoggedChange, MissingHistory, Note,
-    NoteKind, ReadRow, Refusal, RefusalKind, ReplacedBag, Revision, RevisionFrom, Selection,
-    Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome,
+    NoteKind, PastPoint, ReadRow, Refusal, RefusalKind, ReplacedBag, Revision, RevisionFrom,
+    Selection, Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome,
 };
 
 pub mod builders;

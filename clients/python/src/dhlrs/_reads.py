@@ -27,18 +27,18 @@ def get(
     path: Path = "",
     default: Any = None,
     *,
-    at: datetime | str | None = None,
+    at: datetime | Revision | int | str | None = None,
     reach: str | None = None,
     files: bool = False,
 ) -> Plan[Any]:
     """Reads a document. Returns `default` if it is missing.
 
-    In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of
-    another replica to wait for.
+    `at` is a past time, a revision or a history `stamp`. In a replicated store, `reach` is a
+    `token` of another replica to wait for.
 
     An attachment is `{"$file": {"name", "type", "size", "hash"}}`. `files` has no effect.
     """
-    moment = encode(at)["$dt"] if isinstance(at, datetime) else at
+    moment = encode(at)["$dt"] if isinstance(at, datetime) else None if at is None else str(at)
     answer = yield from found(store, path, {"at": moment, "reach": reach})
     return default if answer is None else decode(answer.json)
 

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use dhlrs::files::PastPoint;
 
 use super::ClientArgs;
-use crate::error::{Failure, FailureKind};
-use crate::values::moment::parse_moment;
+use crate::values::moment::parse_point;
 use crate::values::target::PathTarget;
 
 /// Arguments of `backup`.
@@ -31,9 +30,9 @@ pub struct RestoreArgs {
     /// The branch to restore: MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// A backup, or the data directory of the running node
+    /// Reads the earlier state from a backup or a data directory; by default the node reads its own history
     #[arg(long, value_name = "DIR")]
-    pub from: PathBuf,
+    pub from: Option<PathBuf>,
     /// The point to restore to: a time (RFC 3339), an age (10m) or a revision; by default the last state that contains the branch
     #[arg(long, value_name = "TIME|AGO|REV", value_parser = parse_point)]
     pub at: Option<PastPoint>,
@@ -50,16 +49,4 @@ pub struct RestoreArgs {
     /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
-}
-
-fn parse_point(text: &str) -> Result<PastPoint, Failure> {
-    let time = || Some(PastPoint::Time(parse_moment(text).ok()?.wall_ms()));
-    text.parse()
-        .ok()
-        .map(PastPoint::Revision)
-        .or_else(time)
-        .ok_or_else(|| {
-            Failure::new(FailureKind::Usage, "expected a time or a revision")
-                .hint("write 10m for ten minutes ago, a time with its zone, as in 2026-01-31T12:00:00+01:00, or the revision number that a write has printed")
-        })
 }

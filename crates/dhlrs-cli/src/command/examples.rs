@@ -64,7 +64,7 @@ Examples:
   dhlrs get --follow '//main/config'
   dhlrs get --follow '//main/config' --exec ./reload.sh --quiet
   dhlrs get '//field/orders.o1' --at 2026-01-31T12:00:00Z
-  dhlrs get '//field/orders.o1' --at 1769860800000.2";
+  dhlrs get '//main/orders.o1' --at 41";
 
 pub(super) const VERSION: &str = "\
 Examples:
@@ -297,9 +297,9 @@ pub(super) const LOG: &str = "\
 Each line has these columns, separated by tabs:
   replicated store  STAMP TIME AUTHOR SEQ KIND PATH VALUE
   other stores      STAMP TIME NODE KIND PATH OLD -> NEW
-The principal (user or key) and the reason follow after `#`. In a replicated store,
-`dhlrs get --at STAMP` shows the tree as it was after that event. In other stores, STAMP is
-rREVISION.INDEX, and `dhlrs restore --at REVISION` returns to that revision.
+The principal (user or key) and the reason follow after `#`. `dhlrs get --at STAMP` shows the
+tree as it was after that entry, and `dhlrs restore --at STAMP` returns to it. In a store that is
+not replicated, STAMP is rREVISION.INDEX.
 
 Examples:
   dhlrs log '//main/config.pool' --limit 20
@@ -574,9 +574,9 @@ Examples:
 
 pub(super) const RESTORE: &str = "\
 The command makes the branch equal to its earlier state, so data added to the branch since then is
-removed. To keep earlier states available, run the node with e.g. `--keep-history 7d`.
+removed. The earlier state comes from the history of the store's node, or with --from from a backup.
 
 Examples:
-  dhlrs restore '//main/orders' --from data --at 10m --dry-run
-  dhlrs restore '//main/orders' --from data --at 2h --to old_orders
+  dhlrs restore '//main/orders' --at 10m --dry-run
+  dhlrs restore '//main/orders' --at 2h --to old_orders
   dhlrs restore '//main/orders' --from backups/monday";

@@ -3,14 +3,14 @@
 use std::{ffi::OsString, path::PathBuf, str::FromStr, time::Duration};
 
 use dhlrs_bag::ChangeKind;
-use dhlrs_clock::Stamp;
+use dhlrs_wire::PastPoint;
 use dhlrs_wire::RevisionFrom;
 
 use super::ClientArgs;
 use super::write::{FileFormat, parse_delimiter};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
-use crate::values::moment::parse_moment;
+use crate::values::moment::parse_point;
 use crate::values::target::{ListTarget, PathTarget, PatternTarget, WatchTarget};
 
 /// Arguments of `status`.
@@ -71,9 +71,9 @@ pub struct ViewArgs {
     /// Prints the stored value without running resolvers
     #[arg(long = "static")]
     pub stored: bool,
-    /// Reads a replicated store as of this time: RFC 3339, an age (10m), or a timestamp from `dhlrs log`
-    #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
-    pub at: Option<Stamp>,
+    /// Reads an earlier state: at a time (RFC 3339), an age (10m), a revision, or a stamp from `dhlrs log`
+    #[arg(long, value_name = "STAMP", value_parser = parse_point)]
+    pub at: Option<PastPoint>,
     /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -153,9 +153,9 @@ pub struct ExportArgs {
     /// With --output, the program runs after the file was replaced.
     #[arg(long, requires = "follow", value_names = ["PROGRAM", "ARG"], num_args = 1.., allow_hyphen_values = true)]
     pub exec: Vec<OsString>,
-    /// Exports a replicated store as of this time: RFC 3339, an age (10m), or a timestamp from `dhlrs log`
-    #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
-    pub at: Option<Stamp>,
+    /// Exports an earlier state: at a time (RFC 3339), an age (10m), a revision, or a stamp from `dhlrs log`
+    #[arg(long, value_name = "STAMP", value_parser = parse_point)]
+    pub at: Option<PastPoint>,
     /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,

@@ -84,10 +84,6 @@ fn of_kind(error: &FileError) -> Option<Failure> {
             Missing,
             "specify the nearest revision, or another directory",
         ),
-        Kind::NoTimes => (
-            Missing,
-            "specify a revision with --at; --dry-run shows its state",
-        ),
         Kind::HistoryGone => (
             Missing,
             "if the path and --at are right, use an older backup; `serve --keep-history 7d` keeps every state for a week",

@@ -22,7 +22,11 @@ pub(crate) async fn restore(
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target.store);
     let mut address = client.address(&args.target);
-    let mut restore = Restore::new(&store, address.path(), &args.from)
+    let restore = match &args.from {
+        Some(dir) => Restore::new(&store, address.path(), dir),
+        None => Restore::from_history(&store, address.path()),
+    };
+    let mut restore = restore
         .timeout(client.timeout())
         .on_note(move |note| remark_note(note, json));
     if args.dry_run {
@@ -130,9 +134,7 @@ fn remark_copy(report: &RestoreReport, to: &Path<'_>, json: bool) {
     if report.has_replaced {
         let hint = match report.planned {
             Some(_) => "specify a new path to keep the existing content",
-            None => {
-                "to recover the former content, restore that path with --at from the node's data directory"
-            }
+            None => "to recover the former content, restore that path with --at",
         };
         remark(
             "replaced",

@@ -60,7 +60,11 @@ pub(crate) async fn log(
     if has_names {
         let authors = listing.rows.iter().map(|row| row.dot.feed.author);
         learn(client, &mut names, authors).await;
-        attributions = store.attributions(&listing.rows).timeout(timeout).await?;
+        match store.attributions(&listing.rows).timeout(timeout).await {
+            // A caller with a scope gets the events without their principals.
+            Err(error) if error.refusal() == Some(RefusalKind::Denied) => {}
+            found => attributions = found?,
+        }
     }
     printer.events(&listing, &attributions, &names)
 }

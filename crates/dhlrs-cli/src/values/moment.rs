@@ -22,6 +22,17 @@ pub fn parse_moment(text: &str) -> Result<Stamp, Failure> {
     })
 }
 
+/// Like [`parse_moment`], but also accepts a revision.
+pub(crate) fn parse_point(text: &str) -> Result<dhlrs_wire::PastPoint, Failure> {
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+    dhlrs_json::past_point(text, now).ok_or_else(|| {
+        let (first, last) = (Timestamp::from_ns(0), Timestamp::MAX);
+        let message = format!("expected a time or a revision; a time has a zone, and lies from {first} to {last}");
+        Failure::new(FailureKind::Usage, message)
+            .hint("write RFC 3339, as in 2026-01-31T12:00:00Z, 10m for ten minutes ago, a revision, or a stamp that `dhlrs log` prints")
+    })
+}
+
 /// Like [`parse_moment`], but also accepts the position of a change.
 pub(crate) fn parse_bound(text: &str) -> Result<dhlrs_wire::HistoryBound, Failure> {
     dhlrs_json::history_bound(text).map_or_else(|| parse_moment(text).map(Into::into), Ok)

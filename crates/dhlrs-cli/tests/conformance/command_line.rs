@@ -71,6 +71,10 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             ask(&["get", at], "").map(|read| read.get("value").cloned().unwrap_or(read))
         }
         Op::Get => ask(&["export", at], "").or_else(Failure::null_if_missing),
+        Op::GetAt => ask(&["get", at, "--at", step.value.as_str().unwrap()], "")
+            .map(|read| read["value"].clone())
+            .or_else(Failure::null_if_missing),
+        Op::SetRevision => Ok(set(&value)?["revision"].to_string().into()),
         Op::Save => ask(
             &[
                 "set",

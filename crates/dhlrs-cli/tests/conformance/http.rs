@@ -73,6 +73,9 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Append if gives_fact => ask("POST", "", &value),
         Op::Query if gives_fact => ask("GET", "args=%7B%7D", ""),
         Op::Get => ask("GET", "", "").or_else(Failure::null_if_missing),
+        Op::GetAt => ask("GET", &format!("at={}", encoded(&text(&step.value))), "")
+            .or_else(Failure::null_if_missing),
+        Op::SetRevision => Ok(text(&ask("PUT", "", &value)?["revision"]).into()),
         Op::Save => ask(
             "PUT",
             "base",

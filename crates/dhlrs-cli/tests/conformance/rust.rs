@@ -71,6 +71,15 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
     match step.op {
         Op::Part | Op::Meet => unreachable!("the suite does this"),
         Op::Get => get(path).await,
+        Op::GetAt => {
+            let point = dhlrs_json::past_point(value.as_str().unwrap(), Duration::ZERO).unwrap();
+            let reading = store.get(path).at(point).await?;
+            Ok(reading.and_then(|own| own.value()?.as_int()).into())
+        }
+        Op::SetRevision => {
+            let revision = store.set(path, value.as_i64().unwrap()).await?.revision;
+            Ok(revision.to_string().into())
+        }
         Op::Save => store
             .set_from(path, value)
             .base(&step.options["base"])

@@ -31,6 +31,8 @@ impl Failure {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Op {
     Get,
+    GetAt,
+    SetRevision,
     Set,
     Update,
     Patch,

@@ -27,7 +27,7 @@ impl Host {
         Self::on(World::new(), "data", options)
     }
 
-    fn on(world: World, data: &str, options: &str) -> Self {
+    pub(crate) fn on(world: World, data: &str, options: &str) -> Self {
         let [port] = dhlrs_broker_testkit::free_ports().unwrap();
         let options = options.replace(
             "STRONG",
@@ -65,7 +65,7 @@ const ORDERS: &str = "dhlrs set //main/shop.first 1; dhlrs set //main/shop.order
 const PHOTO: &str = "seq 99999 > photo; dhlrs attach //main/shop.orders.z.photo photo";
 const EXPORT: &str = "dhlrs export //main/shop --typed";
 
-fn now() -> Timestamp {
+pub(crate) fn now() -> Timestamp {
     thread::sleep(Duration::from_millis(2));
     Timestamp::from_ns(UNIX_EPOCH.elapsed().unwrap().as_nanos().try_into().unwrap())
 }
@@ -130,24 +130,23 @@ fn each_kind_of_store_returns_to_a_time_a_revision_and_a_backup() {
         let (before, time) = (host.run(EXPORT).ok(), now());
         host.run("dhlrs backup data copy; dhlrs verify copy").ok();
         for from in [
-            format!("data --at {time}"),
-            format!("data --at {revision}"),
-            "copy".to_owned(),
+            format!("--from data --at {time}"),
+            format!("--from data --at {revision}"),
+            "--from copy".to_owned(),
+            format!("--at {time}"),
+            format!("--at {revision}"),
         ] {
             host.run("dhlrs add //main/shop.orders.z.total 1; dhlrs rm //main/shop.first; dhlrs set //main/shop.new 1; dhlrs rm '//main/shop.orders.z?by'").ok();
             assert_eq!(
-                host.run(&format!(
-                    "dhlrs restore //main/shop --dry-run --from {from}"
-                ))
-                .ok()
-                .lines()
-                .count(),
+                host.run(&format!("dhlrs restore //main/shop --dry-run {from}"))
+                    .ok()
+                    .lines()
+                    .count(),
                 4,
                 "{options} {from}"
             );
             assert_ne!(host.run(EXPORT).ok(), before);
-            host.run(&format!("dhlrs restore //main --from {from}"))
-                .ok();
+            host.run(&format!("dhlrs restore //main {from}")).ok();
             assert_eq!(host.run(EXPORT).ok(), before, "{options} {from}");
         }
         says(
@@ -259,20 +258,12 @@ fn history_is_kept_without_the_option_and_goes_only_after_its_time() {
 }
 
 #[test]
-fn a_restore_undoes_deadlines_and_guesses_no_time() {
+fn a_restore_undoes_deadlines() {
     let host = Host::with("");
     host.run("dhlrs set //main/a 1; dhlrs set //main/b 1 --ttl 1h; dhlrs backup data copy; dhlrs expire //main/a 1h; dhlrs expire //main/b never; dhlrs restore //main --from copy").ok();
     assert_eq!(
         ["a", "b"].map(|label| host.run(&format!("dhlrs expire //main/{label}")).ok() == "never\n"),
         [true, false]
-    );
-    says(
-        &host.run(&format!(
-            "truncate -s 20 copy/stores/main/*.times; dhlrs restore //main --from copy --at {}",
-            now()
-        )),
-        1,
-        &["has no timestamps for the changes"],
     );
     says(
         &host.run("dhlrs backup data data/stores/copy"),

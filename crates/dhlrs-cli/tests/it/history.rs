@@ -1,5 +1,7 @@
 //! `log` for each kind of store, over the network and from a backup.
 
+mod past;
+
 use dhlrs_process_testkit::until;
 
 use crate::backups::Host;

@@ -104,7 +104,7 @@ impl Router<'_> {
             Request::Read(read) => match read.tree {
                 ReadTree::Present => read.view == View::Stored,
                 ReadTree::Reduced(_) => true,
-                ReadTree::Past(_) => false,
+                _ => false,
             },
             body => is_for_any_replica(body),
         };

@@ -51,6 +51,9 @@ impl Router<'_> {
             return;
         }
         let paths = facts.paths();
+        if request.body.reads_history() {
+            return request.scopes.extend(scope.for_history(store, &paths));
+        }
         let scopes = paths.iter().filter_map(|path| scope.for_store(store, path));
         request.scopes.extend(BTreeSet::from_iter(scopes));
     }
@@ -194,7 +197,7 @@ impl Router<'_> {
         if let Request::Lock(_) = request {
             self.requests.pending.note_lock(id);
         }
-        if let Request::ChangeLog(_) = request {
+        if request.reads_history() {
             self.stores.note_spare_memory(name);
         }
         if let Request::Changes { .. } = request {

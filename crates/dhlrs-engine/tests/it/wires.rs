@@ -262,7 +262,9 @@ fn keep(
     request: BlobRequest,
 ) -> Result<Option<BlobReply>, Refusal> {
     let kept = match request {
-        BlobRequest::Find(id) => blobs.has(id).map(|has| has.then_some(BlobReply::Found)),
+        BlobRequest::Find(id) | BlobRequest::Revive(id) => {
+            blobs.has(id).map(|has| has.then_some(BlobReply::Found))
+        }
         BlobRequest::Outline { id, .. } => blobs.outline(id).map(|o| o.map(BlobReply::Outline)),
         BlobRequest::Piece { id, index, .. } => {
             let piece = blobs.piece(id, index);

@@ -8,11 +8,11 @@ use dhlrs_bag::{Bag, BagNode, Content, Edit, Timestamp, Value};
 use dhlrs_node::BlobHash;
 use dhlrs_path::Path;
 use dhlrs_store::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS};
-use dhlrs_store::{Deadline, PastStore};
+use dhlrs_store::{Deadline, PastBranch};
 use dhlrs_wire::Revision;
 
 use crate::error::{FileError, FileErrorKind};
-use crate::past::{PastPoint, StoreFiles};
+use crate::past::StoreFiles;
 
 pub(super) struct Earlier {
     pub(super) revision: Revision,
@@ -30,55 +30,56 @@ pub(super) struct Earlier {
 }
 
 impl Earlier {
-    /// Reads the branch at `from`, and puts it at `to`.
-    pub(super) fn read(
-        files: &StoreFiles,
-        at: Option<PastPoint>,
+    /// Takes the branch at `from`, and puts it at `to`. `files` is `None` if the store's node has read the branch.
+    pub(super) fn new(
+        mut past: PastBranch,
+        files: Option<&StoreFiles>,
         from: &Path<'static>,
         to: &Path<'static>,
     ) -> Result<Self, FileError> {
-        let past = files.state(at)?;
-        let top = restorable(&past, from, to)?;
+        let tree = past.take_tree().map_err(unfit)?;
+        let top = restorable(&past, &tree, from, to)?;
         let moved = |path: &Path<'_>| match from == to {
             true => Ok(path.clone().into_owned()),
             false => to.join(&path.tail(path.depth() - from.depth())),
         };
         let mut deadlines = BTreeMap::new();
         for node in whole(top).chain(top.ancestors().filter(|_| from == to)) {
-            if let Some(deadline) = past.deadline(node.id()) {
+            if let Some(deadline) = past.deadlines.get(&node.id()).copied() {
                 deadlines.insert(moved(&node.path())?, deadline);
             }
         }
         let mut expired_keys = Vec::new();
-        if files.is_strong {
+        if let Some(files) = files.filter(|files| files.is_strong) {
             for (path, ttl_ms) in expired_keys_in(files, top)? {
                 expired_keys.push((moved(&path)?, ttl_ms));
             }
         }
         Ok(Self {
-            revision: past.revision(),
+            revision: past.revision,
             time: past.wall_ms.map(Timestamp::from_ms),
-            is_replica: past.is_replica(),
-            is_strong: files.is_strong,
+            is_replica: past.is_replica,
+            is_strong: past.is_strong,
             tree: if from == to {
-                past.tree().clone()
+                tree.clone()
             } else {
                 copy_at(top, to)?
             },
             deadlines,
             expired_keys,
-            blobs: files.history.blobs()?,
+            blobs: files.map_or(Ok(BTreeMap::new()), |files| files.history.blobs())?,
         })
     }
 }
 
 /// Returns the top bag node of the branch, or an error if the branch cannot be restored.
 fn restorable<'a>(
-    past: &'a PastStore,
+    past: &PastBranch,
+    tree: &'a Bag,
     from: &Path<'static>,
     to: &Path<'static>,
 ) -> Result<BagNode<'a>, FileError> {
-    if past.follows_others() {
+    if past.follows_others {
         return Err(FileError::new(
             FileErrorKind::FollowsOthers,
             "this store is derived from other stores, so it cannot be restored directly",
@@ -88,11 +89,8 @@ fn restorable<'a>(
         let message = format!("{path} may have referred to a different bag node at that time");
         return Err(FileError::new(FileErrorKind::PathByPosition, message));
     }
-    past.tree().stored_node(from).ok_or_else(|| {
-        let message = format!(
-            "{from} did not exist at revision {}",
-            past.revision().number
-        );
+    tree.stored_node(from).ok_or_else(|| {
+        let message = format!("{from} did not exist at revision {}", past.revision.number);
         FileError::new(FileErrorKind::MissingThen, message)
     })
 }
@@ -130,11 +128,12 @@ fn expired_keys_in(
             path.depth() == KEY_DEPTH && path.step_texts().next() == Some(MAPS)
         }));
     let mut keys = Vec::new();
-    let mut trails = files.trails();
+    let mut trails = files.log.trails();
     while !open.is_empty()
         && let Some(trail) = trails.next()
     {
-        let found = trail?
+        let found = trail
+            .map_err(|cause| files.unreadable(&cause))?
             .key_ttls_ms
             .into_iter()
             .filter(|(key, _)| open.remove(key));

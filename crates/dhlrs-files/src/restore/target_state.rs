@@ -7,6 +7,7 @@ use dhlrs_bag::{Bag, BagNode, Edit, Label, Name, Timestamp, Value, marks};
 use dhlrs_node::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
+use dhlrs_store::NEIGHBOURS_MAX;
 use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES};
 
 use super::earlier::{Earlier, now_ms, unfit, whole};
@@ -14,9 +15,6 @@ use crate::attached::attachments;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
 use dhlrs_json::difference::Difference;
-
-/// The maximum number of former siblings checked to find a removed branch's position.
-pub(super) const NEIGHBOURS_MAX: usize = 16;
 
 pub(super) struct Wanted {
     /// Both trees have the branch at this path.

@@ -13,7 +13,6 @@ use tokio::sync::watch;
 
 const TOKEN_BYTES_MIN: usize = 16;
 const NAME_BYTES_MAX: usize = 64;
-const UNNAMED: &str = "unnamed";
 const FILE_BYTES_MAX: usize = 1 << 20;
 
 /// The tokens of a server. Only their hashes are kept.
@@ -180,7 +179,11 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
         permits.push(Permit::parse(words).map_err(wrong)?);
     }
     let entries = lines.into_iter().map(|(hash, (name, permits))| {
-        let principal = Principal::new(PrincipalKind::Token, name.unwrap_or(UNNAMED), permits);
+        let principal = Principal::new(
+            PrincipalKind::Token,
+            name.unwrap_or(Principal::UNNAMED),
+            permits,
+        );
         (hash, Arc::new(principal))
     });
     Ok(entries.collect())

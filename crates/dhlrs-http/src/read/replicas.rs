@@ -10,11 +10,11 @@ use dhlrs_json::{
     Names, attributed_event_json, history_bound, logged_change_json, moment_or_age, time_text,
 };
 use dhlrs_node::{ChangeLogPages, PublicKey};
-use dhlrs_wire::access::Principal;
+use dhlrs_path::Path;
+use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Attribution, HistoryFilter};
 use serde_json::json;
 
-use crate::access::check_whole_store;
 use crate::read::limit;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
@@ -33,7 +33,7 @@ pub(crate) async fn history(
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["history", "siblings", "before", "since", "limit"])?;
-    let store = api.node.handle(&target.store);
+    let store = target.handle(&api.node);
     let before = parameters.text("before").map(|text| {
         let message = "the option `before` must be a time such as 2026-01-31T12:00:00Z, or a `stamp` from the history";
         history_bound(text).ok_or_else(|| Failure::usage(message))
@@ -51,21 +51,12 @@ pub(crate) async fn history(
         limit: limit(parameters)?,
         siblings: parameters.flag("siblings")?,
     };
-    let whole_store = check_whole_store(
-        principal,
-        target,
-        "a bag node may have been moved from another path, so reading its history",
-    );
-    let reads_whole_store = whole_store.is_ok();
+    let readable = principal.scope(Right::Read, target.is_here);
+    let reads_whole_store = readable.covers(target.store.store(), &Path::ROOT);
     if filter.siblings {
         target.path()?;
-    } else {
-        whole_store.map_err(|failure| {
-            failure.hint("to list only its concurrent values, use `?history&siblings`")
-        })?;
-        if store.has_change_log(None).await? {
-            return change_log(api, store.filtered_change_log(filter).pages()?).await;
-        }
+    } else if store.has_change_log(None).await? {
+        return change_log(api, store.filtered_change_log(filter).pages()?).await;
     }
     let listing = store.filtered_history(filter).listing().await?;
     let rows = &listing.rows;

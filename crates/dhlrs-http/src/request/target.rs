@@ -148,10 +148,14 @@ impl Target {
         Ok(())
     }
 
-    /// Notes the caller that reads the URL.
-    pub(crate) fn read_by(&mut self, principal: &Arc<Principal>) {
+    /// Notes the caller that reads the URL, or its history.
+    pub(crate) fn read_by(&mut self, principal: &Arc<Principal>, is_history: bool) {
         let readable = principal.scope(Right::Read, self.is_here);
-        let scope = readable.for_store(self.store.store(), &self.prefix());
+        let scope = if is_history {
+            readable.for_history(self.store.store(), &[self.prefix()])
+        } else {
+            readable.for_store(self.store.store(), &self.prefix())
+        };
         self.scoped = scope.map(|scope| (principal.clone(), scope));
     }
 

@@ -47,8 +47,9 @@ pub(super) async fn execute(
         }
         return Err(unreadable);
     }
-    target.read_by(principal);
     let mut parameters = Parameters::parse(request.uri.query())?;
+    let is_history = parameters.text("at").is_some() || parameters.text("history").is_some();
+    target.read_by(principal, is_history && request.method.is_safe());
     if let Some(token) = parameters.take("reach")? {
         api.node.handle(&target.store).reach(&token).await?;
     }
@@ -93,7 +94,7 @@ async fn read(
     } else if stream::is_wanted(request) {
         Box::pin(stream::open(api, target, request, parameters)).await
     } else {
-        read::get(api, principal, &target, request, parameters).await
+        read::get(api, &target, request, parameters).await
     }
 }
 

@@ -99,7 +99,7 @@ async fn parse(
     }
     let mut target = access::target(principal, path, api.node.name())?;
     target.settle(&api.node, principal).await?;
-    target.read_by(principal);
+    target.read_by(principal, false);
     access::check_place(principal, Right::Read, &target, &target.prefix())?;
     Ok((target, Parameters::parse(Some(query))?))
 }

@@ -8,9 +8,10 @@ pub(crate) mod watch;
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Name, Value};
-use dhlrs_clock::Stamp;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
-use dhlrs_wire::{Page, Read, ReadRow, ReadTree, Reply, Request, Revision, Selection, View};
+use dhlrs_wire::{
+    Page, PastPoint, Read, ReadRow, ReadTree, Reply, Request, Revision, Selection, View,
+};
 use futures_util::future::BoxFuture;
 
 use crate::api::read::rows::RowStream;
@@ -54,9 +55,10 @@ impl GetBuilder {
         self
     }
 
-    /// Reads a replicated store as of this timestamp, based on the events received so far. Resolvers do not run.
-    pub fn at(mut self, stamp: Stamp) -> Self {
-        self.tree = ReadTree::Past(stamp);
+    /// Reads the store as of a time or a revision. Resolvers do not run. Beyond the history of the store, the read fails
+    /// with `Compacted`.
+    pub fn at(mut self, point: impl Into<PastPoint>) -> Self {
+        self.tree = point.into().into();
         self
     }
 
@@ -165,9 +167,16 @@ impl ReadBuilder {
         self
     }
 
-    /// Reads a replicated store as of this timestamp, based on the events received so far. Resolvers do not run.
-    pub fn at(mut self, stamp: Stamp) -> Self {
-        self.tree = ReadTree::Past(stamp);
+    /// Reads the store as of a time or a revision. Resolvers do not run. Beyond the history of the store, the read fails
+    /// with `Compacted`.
+    pub fn at(mut self, point: impl Into<PastPoint>) -> Self {
+        self.tree = point.into().into();
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn of_tree(mut self, tree: ReadTree) -> Self {
+        self.tree = tree;
         self
     }
 

@@ -103,6 +103,7 @@ impl<V: Vfs> BlobStore for Blobs<V> {
         let held = |pieces| Some(BlobReply::Held { pieces });
         Ok(match request {
             BlobRequest::Find(id) => self.has(id)?.then_some(BlobReply::Found),
+            BlobRequest::Revive(id) => self.revive(now_ms, id)?.then_some(BlobReply::Found),
             BlobRequest::Outline { id, .. } => self.outline(id)?.map(BlobReply::Outline),
             BlobRequest::Piece { id, index, .. } => self.piece(id, index)?.map(BlobReply::Piece),
             BlobRequest::Offer(outline) => held(self.begin(now_ms, &outline)?),

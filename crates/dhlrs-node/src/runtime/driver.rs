@@ -99,6 +99,8 @@ pub(crate) struct State {
     pub(crate) work: JoinSet<Option<Input>>,
     /// Each replay of a log holds this lock, so that only one at a time uses memory.
     pub(crate) replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
+    /// A replay for a caller with a scope takes this lock first, so that at most one of them is ahead of any other replay.
+    pub(crate) scoped_replays: Arc<tokio::sync::Mutex<()>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,
@@ -138,6 +140,7 @@ impl State {
             connection_tasks: JoinSet::new(),
             work: JoinSet::new(),
             replays: Arc::default(),
+            scoped_replays: Arc::default(),
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
             last_link: 0,
             outputs: Vec::new(),

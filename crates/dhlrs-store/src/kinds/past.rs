@@ -6,8 +6,11 @@
 )]
 
 pub(crate) mod blob_scan;
+pub(crate) mod branch;
 pub(crate) mod change_log;
+pub(crate) mod search;
 pub(crate) mod trail;
+mod viewer;
 
 use std::sync::Arc;
 
@@ -18,7 +21,6 @@ use dhlrs_policy::Policies;
 use dhlrs_wire::Revision;
 
 use crate::config::{Config, Keys, Replication};
-use crate::durable::deadline::Deadline;
 use crate::durable::entry::unpack;
 use crate::durable::record::Record;
 use crate::error::StoreError;
@@ -38,6 +40,11 @@ use crate::write::commit::Replay;
 pub struct PastReader {
     config: Config,
     revision_max: u64,
+    /// At `revision_max`, the reader also stops before a write after this time in ms since 1970, because a change of a
+    /// deadline makes no revision. `None`: it takes all such writes.
+    until_ms: Option<u64>,
+    /// The time that the log has given for the following records, in ms since 1970. `None`: it has given none.
+    writer_ms: Option<u64>,
     path: Path<'static>,
     /// The checkpoint reader. `None`: the checkpoint has been read completely.
     reader: Option<ImageReader>,
@@ -49,11 +56,12 @@ pub struct PastReader {
 }
 
 impl PastReader {
-    #[must_use]
-    pub fn new(config: Config, revision_max: u64, path: Path<'static>) -> Self {
+    fn new(config: Config, revision_max: u64, path: Path<'static>) -> Self {
         Self {
             config,
             revision_max,
+            until_ms: None,
+            writer_ms: None,
             path,
             reader: Some(ImageReader::default()),
             state: Restored::default(),
@@ -95,7 +103,8 @@ impl PastReader {
     }
 
     /// Reads the records in an entry of a Raft log.
-    pub fn ticket(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+    fn ticket(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+        self.writer_ms = None;
         unpack(bytes)?
             .into_iter()
             .try_for_each(|record| self.apply(record))
@@ -146,43 +155,59 @@ impl PastReader {
     /// Applies all input received so far to the state.
     fn settle(&mut self) -> Result<(), StoreError> {
         if let Some(mut reader) = self.reader.take() {
+            self.wall_ms = reader.written_ms;
             self.state = std::mem::take(reader.restored(self.config.replication.as_ref())?);
             self.state
                 .kind
                 .use_policies(&Policies::default(), &mut self.state.head);
         }
-        if self.state.head.bag.stored_node(&self.path).is_some() {
+        if !self.is_done && self.state.head.bag.stored_node(&self.path).is_some() {
             self.last_with_path = Some(self.state.head.revision);
         }
         Ok(())
     }
 
-    /// Whether further input changes nothing.
-    #[must_use]
-    pub const fn is_done(&self) -> bool {
-        self.is_done
-    }
-
     fn apply(&mut self, record: Record) -> Result<(), StoreError> {
         self.settle()?;
-        let next = match record {
-            Record::Raised { revision } => Some(revision),
-            _ => record.changes_to(),
-        };
-        self.is_done |= next.is_some_and(|next| next > self.revision_max);
+        let wall_ms = time_of(&record, &mut self.writer_ms);
+        let is_late = self.until_ms.is_some() && wall_ms > self.until_ms;
+        self.is_done |= revision_after(&record).is_some_and(|next| next > self.revision_max)
+            || is_late && self.state.head.revision >= self.revision_max;
         if self.is_done {
             return Ok(());
         }
         let Restored { head, kind } = &mut self.state;
         let makes_replica = matches!(record, Record::Replica { .. });
         if let Some((changes, _)) = kind.replay(head, &self.config, record)? {
-            self.wall_ms = changes.meta.stamp.map(|(wall_ms, _)| wall_ms);
+            self.wall_ms = wall_ms;
             self.trail.note(&self.path, &head.bag, changes);
         }
         if makes_replica {
             kind.use_policies(&Policies::default(), head);
         }
         Ok(())
+    }
+}
+
+/// Returns the revision of the store after a record. `None`: the record leaves the revision as it is.
+fn revision_after(record: &Record) -> Option<u64> {
+    match record {
+        Record::Raised { revision } => Some(*revision),
+        _ => record.changes_to(),
+    }
+}
+
+/// Returns the time at which a record was written, in ms since 1970. `None`: the record is no write, or has no time.
+/// `writer_ms` keeps the time of the last `Writer` record.
+fn time_of(record: &Record, writer_ms: &mut Option<u64>) -> Option<u64> {
+    match record {
+        Record::Change { meta, .. } => writer_ms.or(meta.stamp.map(|(wall_ms, _)| wall_ms)),
+        Record::Deadlines(_) => *writer_ms,
+        Record::Writer(writer) => {
+            *writer_ms = Some(writer.wall_ms);
+            None
+        }
+        _ => record.wall_ms(),
     }
 }
 
@@ -205,26 +230,9 @@ impl PastStore {
         self.head.revision_at(self.head.revision)
     }
 
-    /// Whether the store has gone through this revision on its way to this state.
-    #[must_use]
-    pub fn has_revision(&self, revision: Revision) -> bool {
-        self.head.has_revision(revision)
-    }
-
-    /// Returns the last revision that had a bag node at the reader's path.
-    #[must_use]
-    pub const fn last_with_path(&self) -> Option<u64> {
-        self.last_with_path
-    }
-
     #[must_use]
     pub const fn tree(&self) -> &Bag {
         &self.head.bag
-    }
-
-    #[must_use]
-    pub fn deadline(&self, id: NodeId) -> Option<Deadline> {
-        self.head.deadlines.get(id).map(|(_, deadline)| deadline)
     }
 
     /// Returns the files involved in the unresolved conflicts of a replica.
@@ -239,19 +247,7 @@ impl PastStore {
     }
 
     /// Returns the writes to the reader's path after the checkpoint.
-    #[must_use]
-    pub fn into_trail(self) -> Trail {
+    fn into_trail(self) -> Trail {
         self.trail
-    }
-
-    /// Whether the tree is produced by rules or mirrored from a source.
-    #[must_use]
-    pub const fn follows_others(&self) -> bool {
-        matches!(self.kind, KindName::Ruled | KindName::Mirror)
-    }
-
-    #[must_use]
-    pub fn is_replica(&self) -> bool {
-        self.kind == KindName::Replicated
     }
 }

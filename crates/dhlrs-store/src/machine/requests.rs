@@ -8,6 +8,7 @@ use dhlrs_wire::{LiveSearch, ReadTree, Refusal, RefusalKind, Reply, Request};
 
 use crate::kinds::Kind;
 use crate::machine::Store;
+use crate::machine::change_log::replays_log;
 use crate::machine::expiry::{expiring_paths, time_to_live};
 use crate::port::strong::StrongOutput;
 use crate::port::{Output, Outputs};
@@ -164,12 +165,17 @@ impl Store {
             Request::SignedAttributions(wanted) => {
                 ask_kind(self, KindRequest::SignedAttributions(wanted), out)
             }
-            Request::ChangeLog(request) => self.read_change_log(id, *request, out),
+            Request::ChangeLog(request) => {
+                self.read_change_log(id, (caller, principal.as_deref()), *request, out)
+            }
             Request::IsReplica => {
                 let is_replica = matches!(self.kind, Kind::Replicated(_));
                 out.push(answer(Ok(Reply::IsReplica(is_replica))));
             }
             Request::Checkpoint => state.ask_for_checkpoint(id, out),
+            Request::Read(read) if replays_log(&self.kind, &read.tree) => {
+                self.read_past(id, caller, *read, out)
+            }
             Request::Read(read) => ask_kind(self, KindRequest::Read(read), out),
             Request::Feeds { after } => ask_kind(self, KindRequest::Feeds { after }, out),
             Request::Drafts(drafts) => ask_kind(self, KindRequest::Drafts(drafts), out),

@@ -475,7 +475,7 @@ impl Store {
 /// Whether the answer to a request must reflect the newest committed state.
 fn reads_present(request: &Request) -> bool {
     match request {
-        Request::Read(read) => read.tree == ReadTree::Present,
+        Request::Read(read) => !matches!(read.tree, ReadTree::Reduced(_)),
         Request::Watch(_)
         | Request::Search(_)
         | Request::WatchSearch(_)

@@ -3,21 +3,50 @@
 use std::collections::VecDeque;
 use std::fmt;
 
-use dhlrs_path::StoreAddress;
-use dhlrs_wire::{ChangeLogPage, ChangeLogRequest, LoggedChange, PAGE_BYTES_MAX, Refusal};
+use dhlrs_path::{Path, StoreAddress};
+use dhlrs_wire::{
+    ChangeLogPage, ChangeLogRequest, LoggedChange, PAGE_BYTES_MAX, ReadRow, Refusal, Revision,
+};
 
 /// The changes of the last replay that did not fit its page, so that the following pages need no replay. A process has one
 /// cache, and so runs one replay at a time.
 #[derive(Debug, Default)]
-pub struct ReplayCache(Option<(StoreAddress, ChangeLogRequest, Replayed)>);
-
-pub(crate) struct LogReplay {
-    pub(crate) store: StoreAddress,
-    pub(crate) request: ChangeLogRequest,
-    pub(crate) replay: Box<Replaying>,
+pub struct ReplayCache {
+    whole: Option<(Listing, Replayed)>,
+    /// Callers with a scope have their own entry, so that they cannot evict that of an admin.
+    scoped: Option<(Listing, Replayed)>,
 }
 
-type Replaying = dyn FnOnce(&ChangeLogRequest) -> Result<Replayed, Refusal> + Send + Sync;
+/// A request for a page of changes.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Listing {
+    pub(crate) store: StoreAddress,
+    /// `None`: the caller may read the whole store.
+    pub(crate) viewer: Option<Viewer>,
+    pub(crate) request: ChangeLogRequest,
+}
+
+/// A caller that may read only a part of the store.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Viewer {
+    pub(crate) scope: Path<'static>,
+    /// The caller, as the history names it. `None`: no entry counts as the caller's own.
+    pub(crate) principal: Option<String>,
+}
+
+pub(crate) struct LogReplay {
+    pub(crate) is_scoped: bool,
+    pub(crate) run: Box<Replaying>,
+}
+
+type Replaying = dyn FnOnce(&mut ReplayCache) -> Result<ReplayAnswer, Refusal> + Send + Sync;
+
+#[derive(Debug)]
+pub(crate) enum ReplayAnswer {
+    Changes(ChangeLogPage),
+    /// The pages of a read, and the revision that they show.
+    Pages(Revision, Vec<Vec<ReadRow>>),
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Replayed {
@@ -27,22 +56,26 @@ pub(crate) struct Replayed {
     pub(crate) last_page: ChangeLogPage,
 }
 
-impl LogReplay {
-    pub(crate) fn run(self, cache: &mut ReplayCache) -> Result<ChangeLogPage, Refusal> {
-        let (store, mut request) = (self.store, self.request);
-        let cached = cache
-            .0
-            .take()
-            .filter(|(own, next, _)| *own == store && *next == request);
-        let mut found = match cached {
-            Some((.., found)) => found,
-            None => (self.replay)(&request)?,
+impl ReplayCache {
+    /// Returns a page from the cache, or else from `replay`.
+    pub(crate) fn page(
+        &mut self,
+        mut listing: Listing,
+        replay: impl FnOnce(&Listing) -> Result<Replayed, Refusal>,
+    ) -> Result<ChangeLogPage, Refusal> {
+        let entry = match listing.viewer {
+            Some(_) => &mut self.scoped,
+            None => &mut self.whole,
+        };
+        let mut found = match entry.take().filter(|(next, _)| *next == listing) {
+            Some((_, found)) => found,
+            None => replay(&listing)?,
         };
         let page = found.take_page();
         if !found.rows.is_empty() {
-            request.before = page.next;
-            request.limit -= page.rows.len() as u64;
-            cache.0 = Some((store, request, found));
+            listing.request.before = page.next;
+            listing.request.limit -= page.rows.len() as u64;
+            *entry = Some((listing, found));
         }
         Ok(page)
     }
@@ -68,6 +101,6 @@ impl Replayed {
 
 impl fmt::Debug for LogReplay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("LogReplay").field(&self.request).finish()
+        f.write_str("LogReplay")
     }
 }

@@ -2,11 +2,11 @@
 
 use dhlrs_bag::{Label, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::{ChangeLogPage, Note, ReadRow, Refusal};
+use dhlrs_wire::{Note, ReadRow, Refusal};
 
 use crate::durable::mark_checkpoint::NextMark;
 use crate::port::long_read::{Computed, LongRead};
-use crate::port::replay::{LogReplay, ReplayCache};
+use crate::port::replay::{LogReplay, ReplayAnswer, ReplayCache};
 use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::request::RequestId;
 
@@ -37,7 +37,7 @@ pub(crate) enum Done {
     Searched(Box<Finished>),
     Spooled(Box<SpoolResult>),
     Read(RequestId, Box<Result<Computed, Refusal>>),
-    Replayed(RequestId, Box<Result<ChangeLogPage, Refusal>>),
+    Replayed(RequestId, Box<Result<ReplayAnswer, Refusal>>),
 }
 
 impl Work {
@@ -53,6 +53,12 @@ impl Work {
         matches!(self.0, Task::Replay(..))
     }
 
+    /// Whether this is a replay for a caller with a scope. Such replays must not queue ahead of the others.
+    #[must_use]
+    pub fn is_scoped_replay(&self) -> bool {
+        matches!(&self.0, Task::Replay(_, replay) if replay.is_scoped)
+    }
+
     /// Runs the computation. Returns `None` if the store needs no result.
     #[must_use]
     pub fn run(self) -> Option<Worked> {
@@ -62,7 +68,7 @@ impl Work {
     pub fn run_with(self, cache: &mut ReplayCache) -> Option<Worked> {
         match self.0 {
             Task::Replay(id, replay) => {
-                Some(Worked(Done::Replayed(id, Box::new(replay.run(cache)))))
+                Some(Worked(Done::Replayed(id, Box::new((replay.run)(cache)))))
             }
             Task::Try(mut mark) => {
                 mark.try_out();

@@ -1,8 +1,6 @@
 //! An owned store refuses operations that need a replicated store, and the refusal explains the remedy.
 
-use dhlrs_wire::{
-    DraftsRequest, HistoryRequest, Intent, OtherEvent, Read, RefusalKind, Request, Selection, View,
-};
+use dhlrs_wire::{DraftsRequest, HistoryRequest, Intent, OtherEvent, RefusalKind, Request};
 
 use crate::bench::{Bench, counted, intent, local, path, remote, set};
 
@@ -15,18 +13,10 @@ fn requests_about_feeds_are_unsupported() {
         before: None,
         limit: 1,
     };
-    let past = Read {
-        selection: Selection::Path(path("a")),
-        depth: 0,
-        view: View::Stored,
-        arguments: dhlrs_bag::Attributes::new(),
-        tree: dhlrs_wire::ReadTree::Past(dhlrs_clock::Stamp::ZERO),
-    };
     for request in [
         Request::Feeds { after: None },
         Request::Drafts(DraftsRequest::Drop),
         Request::History(Box::new(history)),
-        Request::Read(Box::new(past)),
     ] {
         let refused = bench.ask(local(), request).unwrap_err();
         assert_eq!(refused.kind(), RefusalKind::Unsupported);

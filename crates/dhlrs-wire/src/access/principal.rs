@@ -51,6 +51,9 @@ pub struct AccessScope<'a> {
 }
 
 impl Principal {
+    /// The name of all access tokens that were given none.
+    pub const UNNAMED: &str = "unnamed";
+
     /// Creates a principal. A principal without permits has no rights. The name appears in logs, so it must not be a
     /// secret.
     pub fn new(kind: PrincipalKind, name: impl Into<String>, permits: Vec<Permit>) -> Self {
@@ -71,6 +74,13 @@ impl Principal {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// Whether the name stands for one user.
+    #[must_use]
+    pub fn is_named(&self) -> bool {
+        use PrincipalKind::{Anonymous, Token};
+        self.kind != Anonymous && (self.kind != Token || self.name != Self::UNNAMED)
     }
 
     #[must_use]
@@ -147,6 +157,20 @@ impl<'a> AccessScope<'a> {
         let widest = admitting.min_by_key(|place| place.depth())?;
         let is_needed = path.is_dotted() || widest.step_texts().any(marks::is_number);
         (is_needed && !widest.is_root()).then(|| widest.clone())
+    }
+
+    /// Returns the widest scope that admits a read of the history at these paths. `None`: the principal has the whole
+    /// store.
+    #[must_use]
+    pub fn for_history(self, store: &StoreName, paths: &[Path<'_>]) -> Option<Path<'static>> {
+        if self.covers(store, &Path::ROOT) {
+            return None;
+        }
+        let misses = |place: &Path<'_>| !paths.iter().all(|path| path.starts_with(place));
+        let places = self.places_in(store.as_str());
+        places
+            .min_by_key(|place| (misses(place), place.depth()))
+            .cloned()
     }
 
     /// Checks the paths of a request. A request without paths needs access to some part of the store.

@@ -40,7 +40,7 @@ fn place(message: &Message) -> usize {
             },
             Request::MarkCheckpoint { .. } => 44,
             Request::Blob(request) => match **request {
-                BlobRequest::Find(_) => 30,
+                BlobRequest::Find(_) | BlobRequest::Revive(_) => 30,
                 BlobRequest::Outline { .. } => 31,
                 BlobRequest::Piece { .. } => 32,
                 BlobRequest::Offer(_) => 33,

@@ -2,6 +2,7 @@
 //!
 //! The tests `rights` of `dhlrs-engine` send each variant of the wire, also those for grants, mirrors and further pages.
 
+mod history;
 mod links;
 mod unlisted;
 
@@ -93,6 +94,10 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("items", "GET ~/@/none?items", READS),
     ("download", "GET ~/@/file?attachment", READS),
     ("siblings", "GET ~/@/n?history&siblings", READS),
+    ("history", "GET ~/@/n?history", READS),
+    ("past", "GET ~/@/n?at=2100-01-01T00:00:00Z", READS),
+    ("changes", "", READS),
+    ("revision", "", READS),
     ("conflicts", "GET ~/@?conflicts", READS),
     ("replica token", "GET ~/@?token", READS),
     ("refresh", "", READS),
@@ -102,10 +107,11 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("root", "GET ~", READS_STORE),
     ("wide pattern", "GET ~/*/n", READS_STORE),
     ("parent", "GET ~/@.%23parent", READS_STORE),
-    ("history", "GET ~/@/n?history", READS_STORE),
     ("wide live query", "WATCH ~/*?limit=1", READS_STORE),
     ("wide shared stream", "SHARE ~", READS_STORE),
-    ("past", "GET ~/@/n?at=2100-01-01T00:00:00Z", READS_STORE),
+    ("wide history", "GET ~?history", READS_STORE),
+    ("wide past", "GET ~?at=2100-01-01T00:00:00Z", READS_STORE),
+    ("undo", "", READS_STORE),
     ("evaluate", "POST !/evaluate {}", READS_STORE),
     ("drafts", "", READS_STORE),
     ("policies", "", READS_STORE),
@@ -173,6 +179,8 @@ const OF_REPLICAS: &[&str] = &[
     "conflicts",
     "replica token",
     "past",
+    "wide history",
+    "wide past",
     "drafts",
     "policies",
     "grants",
@@ -182,6 +190,9 @@ const OF_REPLICAS: &[&str] = &[
 const OF_OWNED_STORES: &[&str] = &["ttl", "expire", "expiring paths", "lock"];
 /// These requests may fail behind the check of rights, because the nodes have no disk, rules, resolver, root key, forward or cluster.
 const FUTILE: &[&str] = &[
+    "changes",
+    "revision",
+    "undo",
     "checkpoint",
     "evaluate",
     "why",

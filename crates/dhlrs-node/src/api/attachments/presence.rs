@@ -14,21 +14,29 @@ impl StoreHandle {
     pub fn has_attachment(&self, blob: BlobId) -> HasAttachmentBuilder {
         HasAttachmentBuilder {
             options: RequestOptions::of(self),
-            blob,
+            request: BlobRequest::Find(blob),
+        }
+    }
+
+    /// Like [`has_attachment`](Self::has_attachment), but the process first takes a pruned attachment back from its history.
+    #[doc(hidden)]
+    pub fn revive_attachment(&self, blob: BlobId) -> HasAttachmentBuilder {
+        HasAttachmentBuilder {
+            options: RequestOptions::of(self),
+            request: BlobRequest::Revive(blob),
         }
     }
 }
 
 request_builder! {
     /// A request to check whether a process has an attachment.
-    HasAttachmentBuilder { blob: BlobId } -> bool
+    HasAttachmentBuilder { request: BlobRequest } -> bool
 }
 
 impl HasAttachmentBuilder {
     async fn ask(self) -> Result<bool, Error> {
         let mut patience = Patience::new(self.options.timeout(), true);
-        let request = BlobRequest::Find(self.blob);
-        let mut call = patience.ask(&self.options.handle, request).await?;
+        let mut call = patience.ask(&self.options.handle, self.request).await?;
         match patience.answer(&mut call).await {
             Ok(BlobReply::Found) => Ok(true),
             Ok(_) => Err(Error::unexpected()),

@@ -17,14 +17,14 @@ use crate::kinds::image::{ImageReader, Restored};
 use crate::migrate::revision_writer;
 use crate::port::attribution::AttributionSource;
 use crate::port::kept_log::{LogPiece, LogSource};
-use crate::port::replay::{LogReplay, ReplayCache, Replayed};
+use crate::port::replay::{Listing, ReplayCache, Replayed, Viewer};
 use crate::state::attribution_files::SpanReader;
 use crate::write::commit::Replay;
 
 /// The maximum memory in bytes of the changes that one replay keeps. Older changes need another replay.
 const FOUND_BYTES_MAX: u64 = 32 << 20;
 /// A tree takes about this many times the bytes of its checkpoint.
-const TREE_BYTES_PER_CHUNK_BYTE: u64 = 3;
+pub(super) const TREE_BYTES_PER_CHUNK_BYTE: u64 = 3;
 
 /// The files from which the history of a store is read.
 #[derive(Clone, Debug)]
@@ -50,23 +50,25 @@ impl ChangeLogReader {
         request: ChangeLogRequest,
         cache: &mut ReplayCache,
     ) -> Result<ChangeLogPage, Refusal> {
-        self.clone().into_replay(request).run(cache)
+        let listing = Listing {
+            store: self.store.clone(),
+            viewer: None,
+            request,
+        };
+        self.list(listing, cache)
     }
 
-    pub(crate) fn into_replay(self, request: ChangeLogRequest) -> LogReplay {
-        LogReplay {
-            store: self.store.clone(),
-            request,
-            replay: Box::new(move |request| match self.replay(request) {
-                // A checkpoint may have replaced the files since they were listed.
-                Err(refusal) if refusal.kind() == RefusalKind::Unavailable => self.replay(request),
-                result => result,
-            }),
-        }
+    pub(crate) fn list(
+        &self,
+        listing: Listing,
+        cache: &mut ReplayCache,
+    ) -> Result<ChangeLogPage, Refusal> {
+        cache.page(listing, |listing| retried(|| self.replay(listing)))
     }
 
     /// Replays the newest part of the log that has changes before the request's position.
-    fn replay(&self, request: &ChangeLogRequest) -> Result<Replayed, Refusal> {
+    fn replay(&self, listing: &Listing) -> Result<Replayed, Refusal> {
+        let request = &listing.request;
         let asked = request
             .before
             .map(|before| before.revision.saturating_sub((before.index == 0).into()));
@@ -87,7 +89,7 @@ impl ChangeLogReader {
             return Ok(nothing);
         };
         let until = beginnings.get(at + 1).copied();
-        let mut pass = Pass::new(self, request, revision_max);
+        let mut pass = Pass::new(self, listing, revision_max);
         let mut taken = Ok(true);
         let read = self
             .log
@@ -147,6 +149,7 @@ impl ChangeLogReader {
 /// One replay, which keeps the newest changes that a request selects.
 struct Pass<'a> {
     request: &'a ChangeLogRequest,
+    viewer: Option<&'a Viewer>,
     revision_max: u64,
     memory_bytes_max: u64,
     config: Config,
@@ -164,10 +167,11 @@ struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    fn new(reader: &'a ChangeLogReader, request: &'a ChangeLogRequest, revision_max: u64) -> Self {
-        let store = &reader.store;
+    fn new(reader: &'a ChangeLogReader, listing: &'a Listing, revision_max: u64) -> Self {
+        let (store, request) = (&reader.store, &listing.request);
         Self {
             request,
+            viewer: listing.viewer.as_ref(),
             revision_max,
             memory_bytes_max: reader.memory_bytes_max,
             config: Config::new(store.node().clone(), store.store().clone(), [0; 32]),
@@ -192,7 +196,10 @@ impl<'a> Pass<'a> {
             LogPiece::Chunk(_) if self.image.watches.is_some() => Ok(true),
             LogPiece::Chunk(chunk) => {
                 self.chunk_bytes += chunk.len() as u64;
-                self.check_memory(self.chunk_bytes * TREE_BYTES_PER_CHUNK_BYTE)?;
+                check_memory(
+                    self.chunk_bytes * TREE_BYTES_PER_CHUNK_BYTE,
+                    self.memory_bytes_max,
+                )?;
                 self.image.push(chunk).map_err(unreadable)?;
                 Ok(true)
             }
@@ -211,11 +218,7 @@ impl<'a> Pass<'a> {
     }
 
     fn apply(&mut self, record: Record) -> Result<bool, Refusal> {
-        let next = match record {
-            Record::Raised { revision } => Some(revision),
-            _ => record.changes_to(),
-        };
-        if next.is_some_and(|next| next > self.revision_max) {
+        if super::revision_after(&record).is_some_and(|next| next > self.revision_max) {
             return Ok(false);
         }
         let Restored { head, kind } = self.image.restored(None).map_err(unreadable)?;
@@ -243,7 +246,7 @@ impl<'a> Pass<'a> {
         if (since_ms..=until_ms).contains(&wall_ms) {
             self.collect(&changes, &inside, wall_ms, principal.as_deref());
         }
-        self.check_memory(tree_bytes + self.found_bytes)?;
+        check_memory(tree_bytes + self.found_bytes, self.memory_bytes_max)?;
         Ok(true)
     }
 
@@ -265,6 +268,12 @@ impl<'a> Pass<'a> {
                 told.changes.push(std::borrow::Cow::Borrowed(change));
             }
         }
+        if let Some(viewer) = self.viewer {
+            let top = self.request.pattern.literal_prefix();
+            for change in &mut told.changes {
+                *change = std::borrow::Cow::Owned(viewer.narrow(change, &top));
+            }
+        }
         let start = ChangePosition::start_of(changes.meta.revision);
         let mut position = start;
         for mut row in told
@@ -280,6 +289,9 @@ impl<'a> Pass<'a> {
             row.origin.clone_from(&changes.meta.origin);
             row.principal = principal.map(str::to_owned);
             row.reason = changes.meta.reason.as_ref().map(ToString::to_string);
+            if let Some(viewer) = self.viewer {
+                viewer.hide_writer(&mut row);
+            }
             position.index += 1;
             self.keep(row);
         }
@@ -301,18 +313,26 @@ impl<'a> Pass<'a> {
             self.has_dropped_rows = true;
         }
     }
+}
 
-    fn check_memory(&self, bytes: u64) -> Result<(), Refusal> {
-        if bytes <= self.memory_bytes_max {
-            return Ok(());
-        }
-        let message = format!(
-            "reading the history needs a second copy of the store in memory, and the memory limit leaves only {} \
-             MiB: raise --memory-max, or read a backup with `dhlrs log --from`",
-            self.memory_bytes_max >> 20
-        );
-        Err(Refusal::new(RefusalKind::StoreFull, message))
+/// Runs a replay, and once more if a checkpoint may have replaced the files since they were listed.
+pub(crate) fn retried<T>(replay: impl Fn() -> Result<T, Refusal>) -> Result<T, Refusal> {
+    match replay() {
+        Err(refusal) if refusal.kind() == RefusalKind::Unavailable => replay(),
+        result => result,
     }
+}
+
+pub(super) fn check_memory(bytes: u64, bytes_max: u64) -> Result<(), Refusal> {
+    if bytes <= bytes_max {
+        return Ok(());
+    }
+    let message = format!(
+        "reading the history needs a second copy of the store in memory, and the memory limit leaves only {} \
+         MiB: raise --memory-max, or read a backup with --from",
+        bytes_max >> 20
+    );
+    Err(Refusal::new(RefusalKind::StoreFull, message))
 }
 
 /// Returns one row for the content of a changed bag node, and one for each changed attribute.
@@ -340,7 +360,7 @@ fn rows_of(change: &Change, position: ChangePosition) -> impl Iterator<Item = Lo
     content.into_iter().chain(attributes)
 }
 
-fn unreadable(cause: impl std::fmt::Display) -> Refusal {
+pub(super) fn unreadable(cause: impl std::fmt::Display) -> Refusal {
     Refusal::new(
         RefusalKind::Unavailable,
         format!("the history cannot be read: {cause}"),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Changes, Meta, Timestamp, Value};
 use dhlrs_path::Path;
 use dhlrs_trigger::touches_below;
+use serde::{Deserialize, Serialize};
 
 use crate::kinds::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS};
 
@@ -12,7 +13,7 @@ use crate::kinds::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS};
 const LAST_CHANGES_MAX: usize = 5;
 
 /// A revision that has changed a branch.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BranchChange {
     /// The revision's number, time and reason.
@@ -21,6 +22,7 @@ pub struct BranchChange {
     /// requested.
     pub kind: ChangeKind,
     /// The path of the revision's main change.
+    #[serde(with = "dhlrs_wire::text")]
     pub path: Path<'static>,
     /// The number of the revision's other changes in the branch, excluding automatically created bags.
     pub further: usize,

@@ -10,7 +10,7 @@ mod kept_log;
 pub(crate) mod lanes;
 pub(crate) mod past_events;
 pub(crate) mod periods;
-mod trees;
+pub(crate) mod trees;
 mod views;
 
 use dhlrs_clock::Time;
@@ -92,7 +92,8 @@ impl Replicated {
                 (lane, Ok(self.hashed_feeds(cx, now, after)))
             }
             (Some(lane), KindRequest::History(request)) => {
-                (lane, Ok(self.history(cx.state, *request)))
+                let scope = caller.scope_around(&request.path);
+                (lane, Ok(self.history(cx.state, scope, *request)))
             }
             (Some(lane), KindRequest::Attributions(events))
                 if let Some(source) = &cx.state.attributions.source =>
@@ -108,7 +109,9 @@ impl Replicated {
                 let find = move || files.signed(&wanted).map(Computed::SignedAttributions);
                 (lane, Ok(LongRead::new(find)))
             }
-            (Some(lane), KindRequest::Read(read)) => (lane, self.other_tree(cx.state, *read)),
+            (Some(lane), KindRequest::Read(read)) => {
+                (lane, self.other_tree(cx.state, &caller, *read))
+            }
             (Some(lane), KindRequest::MarkCheckpoint { mark, piece }) => {
                 (lane, self.encoded_checkpoint(cx.state, mark, piece))
             }

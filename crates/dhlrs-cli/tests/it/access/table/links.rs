@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use dhlrs::{Error, Identity, StoreHandle};
+use dhlrs::{Error, Identity, PastPoint, RevisionFrom, StoreHandle};
 use dhlrs_identity::{Ed25519Signer, SecretKey};
+use dhlrs_wire::ReadTree;
 use dhlrs_wire::access::{AccessEdit, AdminRequest, Holder};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const FUTURE: PastPoint = PastPoint::Time(4_102_444_800_000);
 
 pub(super) async fn at_bag(
     store: &StoreHandle,
@@ -28,6 +30,16 @@ pub(super) async fn at_bag(
         "wide pattern" => store.query("*.n").await.map(drop),
         "parent" => store.get(at("#parent")).await.map(drop),
         "history" => store.history(at("n")).await.map(drop),
+        "wide history" => store.history("").await.map(drop),
+        "changes" => store.change_log(bag).await.map(drop),
+        "past" => store.get(at("n")).at(FUTURE).await.map(drop),
+        "wide past" => store.get("").at(FUTURE).await.map(drop),
+        "revision" => store.get(bag).at(RevisionFrom::from(1)).await.map(drop),
+        "undo" => store
+            .read(bag)
+            .of_tree(ReadTree::Restorable(None))
+            .await
+            .map(drop),
         "set" => store.set(at("new"), 1).await.map(drop),
         "patch" => store.merge(bag, Default::default()).await.map(drop),
         "add" => store.add(at("n"), 1).await.map(drop),
@@ -68,7 +80,6 @@ pub(super) async fn at_bag(
         | "wide shared stream"
         | "items"
         | "replica token"
-        | "past"
         | "evaluate"
         | "remove matches"
         | "batched read"

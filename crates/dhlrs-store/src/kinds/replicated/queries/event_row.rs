@@ -45,6 +45,38 @@ pub(crate) fn event_rows<'a>(
     rows.chain(other.map(|other| row(event.stamp, String::new(), other)))
 }
 
+/// Returns a row of an event as a caller with a scope sees it. `None`: the bag node was outside of the scope when the event
+/// was written, or the row would name a path outside of it.
+pub(super) fn row_in_scope(
+    reducer: &Reducer,
+    event: &Event,
+    mut row: EventRow,
+    scope: &Path<'_>,
+) -> Option<EventRow> {
+    let Payload::Tree(op) = &event.payload else {
+        return None;
+    };
+    let index = row
+        .stamp
+        .to_bits()
+        .checked_sub(event.first_stamp().to_bits())?;
+    let part = op.parts().nth(index.try_into().ok()?)?;
+    let labels = reducer.labels_at(part.node(), event.stamp)?;
+    let known = labels
+        .iter()
+        .map_while(|label| Some(label.as_ref()?.as_str()));
+    let then = Path::from_labels(known).ok()?;
+    let is_within = |path: &str| Path::parse(path).is_ok_and(|path| path.starts_with(scope));
+    if !then.starts_with(scope) || matches!(&row.action, EventAction::Move { to } if !is_within(to))
+    {
+        return None;
+    }
+    if !is_within(&row.path) {
+        row.path = (then.depth() == labels.len()).then(|| then.to_string())?;
+    }
+    Some(row)
+}
+
 fn of_tree(bag: &Tree, op: &TreeOp) -> (EventAction, Option<Value>) {
     match op {
         TreeOp::Create { .. } | TreeOp::Record { .. } => (EventAction::Create, None),

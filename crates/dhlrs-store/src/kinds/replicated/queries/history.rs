@@ -16,7 +16,13 @@ use crate::port::long_read::{Computed, LongRead};
 use crate::state::State;
 
 impl Replicated {
-    pub(super) fn history(&self, state: &State, request: HistoryRequest) -> LongRead {
+    /// `scope` is `None` if the caller may read the whole store.
+    pub(super) fn history(
+        &self,
+        state: &State,
+        scope: Option<Path<'static>>,
+        request: HistoryRequest,
+    ) -> LongRead {
         let node = home_of(
             &self.replica,
             &state.head.bag,
@@ -28,7 +34,8 @@ impl Replicated {
             let before = request
                 .before
                 .map(|HistoryCursor { stamp, dot }| Logged { stamp, dot });
-            let rows = node.map(|node| periods.rows(&tree, &node, before, request.limit));
+            let rows = node
+                .map(|node| periods.rows(&tree, (&node, scope.as_ref()), before, request.limit));
             let rows = rows.transpose()?.into_iter().flatten();
             Ok(Computed::History(page(rows, request.limit)))
         })

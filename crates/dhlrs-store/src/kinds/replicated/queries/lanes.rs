@@ -6,7 +6,7 @@ use dhlrs_wire::{Refusal, RefusalKind, Revision};
 
 use crate::request::{Caller, KindRequest, RequestId};
 
-/// The maximum number of queued long reads per store.
+/// The maximum number of queued long reads per store. Callers with a scope have as many again.
 const LONG_READS_WAITING_MAX: usize = 4_096;
 
 /// A kind of long read. Only one read of each kind runs at a time. This bounds memory use, and reading a past tree does
@@ -52,7 +52,9 @@ impl Lanes {
     }
 
     pub(super) fn wait(&mut self, lane: Lane, asked: Asked) -> Result<(), Refusal> {
-        if self.waiting.len() >= LONG_READS_WAITING_MAX {
+        let alike =
+            |(_, other): &&(Lane, Asked)| other.caller.is_scoped() == asked.caller.is_scoped();
+        if self.waiting.iter().filter(alike).count() >= LONG_READS_WAITING_MAX {
             return Err(crowded());
         }
         self.waiting.push_back((lane, asked));
@@ -68,12 +70,13 @@ impl Lanes {
         ended.next().map(|(_, running)| running)
     }
 
-    /// Removes and returns the oldest waiting read for which no read of the same kind is running.
+    /// Removes and returns the oldest waiting read for which no read of the same kind is running. Callers with a scope
+    /// come last, so that they cannot starve an admin.
     pub(super) fn take_ready(&mut self) -> Option<Asked> {
-        let at = self
-            .waiting
-            .iter()
-            .position(|(lane, _)| !self.is_busy(*lane))?;
+        let waiting = self.waiting.iter().enumerate();
+        let (at, _) = waiting
+            .filter(|(_, (lane, _))| !self.is_busy(*lane))
+            .min_by_key(|(_, (_, asked))| asked.caller.is_scoped())?;
         self.waiting.remove(at).map(|(_, asked)| asked)
     }
 

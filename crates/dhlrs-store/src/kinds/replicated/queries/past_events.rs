@@ -42,7 +42,7 @@ impl PastEvents {
     pub fn rows(&self, filter: &HistoryFilter) -> Result<(Vec<EventRow>, Option<Stamp>), Refusal> {
         let mut pager = EventPager::new(filter)?;
         while let Some(request) = pager.request.clone()
-            && let Computed::History(page) = self.own.history(&self.state, request).run()?
+            && let Computed::History(page) = self.own.history(&self.state, None, request).run()?
         {
             pager.take(page);
         }

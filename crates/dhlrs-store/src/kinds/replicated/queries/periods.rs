@@ -9,11 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use dhlrs_bag::{Label, Tree};
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{FeedId, HomePath, HomeStep, Payload, TreeOp};
+use dhlrs_path::Path;
 use dhlrs_reducer::{Logged, Reducer, Verdict};
 use dhlrs_wire::{EventRow, EventVerdict, HISTORY_ROWS_MAX, PAGE_BYTES_MAX, Refusal};
 
 use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::queries::event_row::event_rows;
+use crate::kinds::replicated::queries::event_row::{event_rows, row_in_scope};
 use crate::kinds::replicated::queries::kept_log::{END, KeptLog};
 use crate::state::State;
 
@@ -70,7 +71,7 @@ impl Periods {
     pub(super) fn rows(
         &self,
         tree: &Tree,
-        node: &HomePath,
+        (node, scope): (&HomePath, Option<&Path<'_>>),
         before: Option<Logged>,
         limit: u16,
     ) -> Result<Vec<EventRow>, Refusal> {
@@ -99,7 +100,12 @@ impl Periods {
                     before.is_none_or(|before| Logged { stamp, dot } < before)
                         && (!is_field || part.and_then(depth_and_label) == depth_and_label(node))
                 };
-                for row in event_rows(tree, &event, verdict, is_wanted) {
+                let rows = event_rows(tree, &event, verdict, is_wanted);
+                let shown = |row| match scope {
+                    Some(scope) => row_in_scope(reducer, &event, row, scope),
+                    None => Some(row),
+                };
+                for row in rows.filter_map(shown) {
                     found.insert(
                         Logged {
                             stamp: row.stamp,

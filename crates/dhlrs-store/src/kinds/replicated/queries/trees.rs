@@ -67,9 +67,14 @@ impl Replicated {
         Ok(Reply::Page(Box::new(page)))
     }
 
-    pub(super) fn other_tree(&mut self, state: &State, read: Read) -> Result<LongRead, Refusal> {
+    pub(super) fn other_tree(
+        &mut self,
+        state: &State,
+        caller: &Caller,
+        read: Read,
+    ) -> Result<LongRead, Refusal> {
         if let ReadTree::Past(stamp) = read.tree {
-            return Ok(self.past(state, stamp, read));
+            return Ok(self.past(state, caller.clone(), stamp, read));
         }
         let name = view_name(&read)?.clone();
         if views::subject(&name).is_none() {
@@ -101,7 +106,7 @@ impl Replicated {
     }
 
     /// Reads the tree after the events up to this timestamp.
-    fn past(&self, state: &State, stamp: Stamp, read: Read) -> LongRead {
+    fn past(&self, state: &State, caller: Caller, stamp: Stamp, read: Read) -> LongRead {
         let reducer = self.replica.reducer.snapshot_of_history();
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
         let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
@@ -126,11 +131,7 @@ impl Replicated {
             let past = past.detached();
             let mut bag = Bag::new();
             past.show(&past.whole_view(), &mut bag, revision.number);
-            let (tree, path) = (bag.snapshot(), path_of(&read));
-            let path = marks::by_numbers(&tree, &path)
-                .or_else(|| path_in(&present, &tree, &path))
-                .unwrap_or(path);
-            Ok(Computed::Pages(pages(read, (tree, path), revision)))
+            past_pages(&caller, read, (&present, bag.snapshot()), revision).map(Computed::Pages)
         })
     }
 
@@ -166,7 +167,24 @@ fn view_name(read: &Read) -> Result<&Name, Refusal> {
     }
 }
 
-fn path_of(read: &Read) -> Path<'static> {
+/// Returns the pages of a read of an earlier tree.
+pub(crate) fn past_pages(
+    caller: &Caller,
+    read: Read,
+    (present, past): (&Tree, Snapshot),
+    revision: Revision,
+) -> Result<Vec<Vec<ReadRow>>, Refusal> {
+    caller.check_read(&past, &Path::ROOT)?;
+    let path = path_of(&read);
+    // The bag node that is now at the path may have been outside of the caller's scope.
+    let moved = || path_in(present, &past, &path).filter(|_| !caller.is_scoped());
+    let path = marks::by_numbers(&past, &path)
+        .or_else(moved)
+        .unwrap_or(path);
+    Ok(pages(read, (past, path), revision))
+}
+
+pub(crate) fn path_of(read: &Read) -> Path<'static> {
     match &read.selection {
         Selection::Path(path) => path.clone(),
         Selection::Pattern(_) => Path::ROOT,
