@@ -7,7 +7,7 @@ pub(crate) mod delivery;
 pub(crate) mod history;
 pub(crate) mod knowledge;
 pub(crate) mod packed;
-mod past_paths;
+pub(crate) mod past_paths;
 pub(crate) mod rank;
 pub(crate) mod recents;
 mod runs;

@@ -1,39 +1,76 @@
-//! The path that a bag node had at an earlier time.
+//! The paths that bag nodes had at earlier times.
 
-use dhlrs_bag::Label;
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Label, NodeId};
 use dhlrs_clock::Stamp;
-use dhlrs_feed::{HomePath, HomeStep};
+use dhlrs_feed::{HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::DEPTH_MAX;
 
 use crate::Reducer;
 use crate::tree::node::Node;
 
-impl Reducer {
-    /// Returns the labels on the path that a bag node had after the events up to `stamp`, from the top down. A label is
-    /// `None` if it is no longer known. The result is `None` if a later Move of the path has been compacted.
-    #[doc(hidden)]
+/// The parents and labels that Moves and Renames have given to bag nodes.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct PastPaths {
+    parents: Timeline<HomePath>,
+    labels: Timeline<Label>,
+}
+
+/// For each bag node, its values from each timestamp on. `None`: the events of that time are compacted.
+type Timeline<T> = BTreeMap<(NodeId, Stamp), Option<T>>;
+
+impl PastPaths {
+    /// Collects the Moves and Renames of a reducer, which may lack its current tree. `O(compacted bag nodes + events)`.
     #[must_use]
-    pub fn labels_at(&self, node: &HomePath, stamp: Stamp) -> Option<Vec<Option<Label>>> {
-        let tree = &self.head.tree;
-        let (mut labels, mut home) = (Vec::new(), node);
-        while let Some((home_parent, step)) = home.home() {
-            let node = tree.nodes.find(home);
-            let rare = node.map(Node::rare);
-            labels.push(
-                match (rare.and_then(|rare| rare.renamed.as_deref()), step) {
-                    (Some((rank, label)), _) => (rank.stamp <= stamp).then(|| label.clone()),
-                    (None, HomeStep::Labelled { label, .. }) => Some(label.clone()),
-                    (None, HomeStep::Anonymous(_)) => node.and_then(Node::label),
-                },
-            );
-            let mut edge = rare.and_then(|rare| rare.edge.as_deref());
-            while let Some(later) = edge.filter(|edge| edge.rank.stamp > stamp) {
-                let replaced = tree.moves.entries.get(&later.rank)?.replaced.as_ref()?;
-                edge = replaced.as_deref();
+    pub fn of(reducer: &Reducer) -> Self {
+        let (mut paths, base) = (Self::default(), &reducer.base.tree.nodes);
+        for node in base.nodes() {
+            let id = node.home.id();
+            if let Some(edge) = &node.rare().edge {
+                let parent = base.peek(&edge.parent).map(|bag| bag.home.clone());
+                let parents = [((id, Stamp::ZERO), None), ((id, edge.rank.stamp), parent)];
+                paths.parents.extend(parents);
             }
-            home = match edge {
-                Some(edge) => &tree.nodes.get(&edge.parent)?.home,
-                None => home_parent,
+            if let Some((rank, label)) = node.rare().renamed.as_deref() {
+                let label = Some(label.clone());
+                let labels = [((id, Stamp::ZERO), None), ((id, rank.stamp), label)];
+                paths.labels.extend(labels);
+            }
+        }
+        // The newest event comes first, so of two with one timestamp, the winner is kept.
+        for event in reducer.copied_log_of(&HomePath::root(), None) {
+            match &event.payload {
+                Payload::Tree(TreeOp::Move { node, parent, .. }) if reducer.has_effect(&event) => {
+                    let entry = paths.parents.entry((node.id(), event.stamp));
+                    entry.or_insert(Some(parent.clone()));
+                }
+                Payload::Tree(TreeOp::Rename { node, label }) => {
+                    let entry = paths.labels.entry((node.id(), event.stamp));
+                    entry.or_insert(Some(label.clone()));
+                }
+                _ => {}
+            }
+        }
+        paths
+    }
+
+    /// Returns the labels on the path that a bag node had after the events up to `stamp`, from the top down. `None`: they
+    /// are no longer known.
+    #[must_use]
+    pub fn labels_at<'a>(&'a self, mut node: &'a HomePath, stamp: Stamp) -> Option<Vec<Label>> {
+        let mut labels = Vec::new();
+        while let Some((first_parent, step)) = node.home() {
+            let upto = (node.id(), Stamp::ZERO)..=(node.id(), stamp);
+            labels.push(match (self.labels.range(upto.clone()).next_back(), step) {
+                (Some((_, label)), _) => label.clone()?,
+                (None, HomeStep::Labelled { label, .. }) => label.clone(),
+                (None, HomeStep::Anonymous(_)) => Node::new(node.clone()).label()?,
+            });
+            node = match self.parents.range(upto).next_back() {
+                Some((_, parent)) => parent.as_ref()?,
+                None => first_parent,
             };
             if labels.len() > DEPTH_MAX {
                 return None;

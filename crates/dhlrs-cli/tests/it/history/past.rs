@@ -18,10 +18,10 @@ fn each_kind_of_store_is_read_at_a_time_a_revision_and_a_stamp() {
         let log = host.run("dhlrs log //main/db.pool --limit 1").ok();
         let stamp = log.split('\t').next().unwrap();
         host.run("dhlrs rm //main/db").ok();
-        let get = |at: &str| host.run(&format!("dhlrs get //main/db --at {at}"));
-        assert_eq!(get(first).ok(), "{\"pool\":5}\n", "{options}");
-        assert_eq!(get(&time.to_string()).ok(), "{\"pool\":5}\n", "{options}");
-        assert_eq!(get(stamp).ok(), "{\"pool\":9}\n", "{options}");
+        let get = |at: &str| host.run(&format!("dhlrs get //main/db.pool --at {at}"));
+        assert_eq!(get(first).ok(), "5\n", "{options}");
+        assert_eq!(get(&time.to_string()).ok(), "5\n", "{options}");
+        assert_eq!(get(stamp).ok(), "9\n", "{options}");
         says(&get("1d"), 1, &["there is nothing"]);
         says(&get("2200-01-01T00:00:00Z"), 1, &["there is nothing"]);
         says(&get("99999"), 3, &["no revision 99999"]);
@@ -130,6 +130,19 @@ fn an_undo_through_the_node_restores_order_types_deadlines_and_pruned_files() {
             1,
             &["oldest state"],
         );
+    }
+}
+
+#[test]
+fn an_undo_to_a_time_takes_back_a_deadline() {
+    for options in ["", "STRONG"] {
+        let host = Host::with(options);
+        host.run("dhlrs wait; dhlrs set //main/a 1").ok();
+        let time = now();
+        now();
+        let undo = format!("dhlrs expire //main/a 1h >&2; dhlrs restore //main/a --at {time} >&2");
+        let left = host.run(&format!("{undo}; dhlrs expire //main/a"));
+        assert_eq!(left.ok(), "never\n", "{options}");
     }
 }
 

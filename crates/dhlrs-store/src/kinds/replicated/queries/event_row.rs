@@ -4,7 +4,7 @@ use dhlrs_bag::{Bytes, Tree, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, Event, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::Path;
-use dhlrs_reducer::Reducer;
+use dhlrs_reducer::{PastPaths, Reducer};
 use dhlrs_wire::{EVENT_PATH_BYTES_MAX, EventAction, EventRow, EventVerdict};
 
 /// Returns a row for each of the event's [parts](TreeOp::parts) that is wanted, with the current path of its bag node.
@@ -48,7 +48,7 @@ pub(crate) fn event_rows<'a>(
 /// Returns a row of an event as a caller with a scope sees it. `None`: the bag node was outside of the scope when the event
 /// was written, or the row would name a path outside of it.
 pub(super) fn row_in_scope(
-    reducer: &Reducer,
+    paths: &PastPaths,
     event: &Event,
     mut row: EventRow,
     scope: &Path<'_>,
@@ -61,18 +61,17 @@ pub(super) fn row_in_scope(
         .to_bits()
         .checked_sub(event.first_stamp().to_bits())?;
     let part = op.parts().nth(index.try_into().ok()?)?;
-    let labels = reducer.labels_at(part.node(), event.stamp)?;
-    let known = labels
-        .iter()
-        .map_while(|label| Some(label.as_ref()?.as_str()));
-    let then = Path::from_labels(known).ok()?;
+    let labels = paths.labels_at(part.node(), event.stamp)?;
+    let then = Path::from_labels(labels.iter().map(|label| label.as_str())).ok()?;
     let is_within = |path: &str| Path::parse(path).is_ok_and(|path| path.starts_with(scope));
-    if !then.starts_with(scope) || matches!(&row.action, EventAction::Move { to } if !is_within(to))
-    {
+    if !then.starts_with(scope) {
         return None;
     }
-    if !is_within(&row.path) {
-        row.path = (then.depth() == labels.len()).then(|| then.to_string())?;
+    match &row.action {
+        // Until the Rename that may follow a Move, the bag node has its label from outside.
+        EventAction::Move { to } if !is_within(to) || !is_within(&row.path) => return None,
+        _ if !is_within(&row.path) => row.path = then.to_string(),
+        _ => {}
     }
     Some(row)
 }

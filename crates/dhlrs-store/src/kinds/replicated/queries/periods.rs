@@ -10,7 +10,7 @@ use dhlrs_bag::{Label, Tree};
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{FeedId, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::Path;
-use dhlrs_reducer::{Logged, Reducer, Verdict};
+use dhlrs_reducer::{Logged, PastPaths, Reducer, Verdict};
 use dhlrs_wire::{EventRow, EventVerdict, HISTORY_ROWS_MAX, PAGE_BYTES_MAX, Refusal};
 
 use crate::kinds::replicated::Replicated;
@@ -46,7 +46,10 @@ struct Period {
     least: Option<Stamp>,
     /// The period's events. `None`: they have been freed.
     events: Option<Reducer>,
+    paths: PastPaths,
 }
+
+type Visit<'a> = dyn FnMut(&Reducer, &PastPaths, &VersionVector<FeedId>) -> Stamp + 'a;
 
 /// A read of the history, which can run in any thread.
 pub(super) struct Periods {
@@ -80,7 +83,9 @@ impl Periods {
             ..NewestRows::default()
         };
         let is_present = node.is_root() || tree.node_by_id(node.id()).is_some();
-        let mut collect = |reducer: &Reducer, among: Option<&VersionVector<FeedId>>| {
+        let mut collect = |reducer: &Reducer,
+                           paths: &PastPaths,
+                           among: Option<&VersionVector<FeedId>>| {
             let events: Box<dyn Iterator<Item = _>> = if is_present {
                 Box::new(reducer.copied_log_of(node, before))
             } else {
@@ -102,7 +107,7 @@ impl Periods {
                 };
                 let rows = event_rows(tree, &event, verdict, is_wanted);
                 let shown = |row| match scope {
-                    Some(scope) => row_in_scope(reducer, &event, row, scope),
+                    Some(scope) => row_in_scope(paths, &event, row, scope),
                     None => Some(row),
                 };
                 for row in rows.filter_map(shown) {
@@ -120,17 +125,18 @@ impl Periods {
             }
             found.floor().map_or(Stamp::ZERO, |floor| floor.stamp)
         };
-        let since = collect(&self.present, None);
+        let paths = scope.map(|_| PastPaths::of(&self.present));
+        let since = collect(&self.present, &paths.unwrap_or_default(), None);
         let upto = before.map_or(Stamp::from_bits(u64::MAX), |before| before.stamp);
-        self.walk(since, Some(upto), &mut |reducer, among| {
-            collect(reducer, Some(among))
+        self.walk(since, Some(upto), &mut |reducer, paths, among| {
+            collect(reducer, paths, Some(among))
         })?;
         Ok(found.rows.into_values().rev().collect())
     }
 
     /// Returns the timestamp up to which events may be missing. `None`: no events are missing from `since` onwards.
     pub(super) fn cut(&self, since: Stamp) -> Result<Option<Stamp>, Refusal> {
-        self.walk(since, None, &mut |_, _| since)
+        self.walk(since, None, &mut |_, _, _| since)
     }
 
     /// Walks the compacted periods that may contain events from `since` onwards, newest first. Returns the latest
@@ -142,7 +148,7 @@ impl Periods {
         &self,
         mut since: Stamp,
         upto: Option<Stamp>,
-        visit: &mut dyn FnMut(&Reducer, &VersionVector<FeedId>) -> Stamp,
+        visit: &mut Visit<'_>,
     ) -> Result<Option<Stamp>, Refusal> {
         let mut lacking = self.present.compacted_events();
         let mut lacking_upto = self.present.compacted_upto();
@@ -186,7 +192,7 @@ impl Periods {
                         cut = cut.or(Some(lacking_upto));
                     }
                     if let Some(events) = period.events.as_ref().filter(|_| is_wanted(period)) {
-                        since = visit(events, &lacking);
+                        since = visit(events, &period.paths, &lacking);
                     }
                     lacking.clone_from(&period.compacted);
                     lacking_upto = period.compacted_upto;
@@ -271,6 +277,7 @@ impl Period {
                 .collect(),
             least: firsts.map(|stored| stored.event.first_stamp()).min(),
             events: Some(reducer.snapshot_of_events()),
+            paths: PastPaths::of(reducer),
         }
     }
 }
