@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use crate::error::{ClusterError, ClusterErrorKind};
 
 pub(crate) use dhlrs_store::cluster_layout::{
-    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired, is_random_label,
+    ACTORS, KEY, LOCKS, MAPS, QUEUES, RESERVED, TOPICS, is_random_label,
 };
 
 /// The maximum size of a key that is used directly as its label.

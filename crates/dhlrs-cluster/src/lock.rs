@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, Snapshot};
 use dhlrs_path::Path;
-use dhlrs_wire::{LockRequest, Revision};
+use dhlrs_wire::Revision;
 use tokio::time::{sleep, timeout};
 
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -17,7 +17,7 @@ use crate::process::claims::Claim;
 use crate::process::shard::{DEFAULT_TIMEOUT, RETRY_TIME, ReadLevel};
 
 /// A lock that one process of the cluster holds at a time. Callers acquire the lock in FIFO order. The lock is not
-/// reentrant.
+/// reentrant. It is the same lock as that of `StoreHandle::lock` at `locks.NAME`.
 ///
 /// A holder that is paused for longer than the session timeout loses the lock, and may keep working before it notices.
 /// So pass the guard to each write that the lock protects, with [`fenced`](crate::Insert::fenced), or pass its
@@ -208,13 +208,6 @@ impl LockBag {
         let Some(data) = first.filter(|first| !is_claim(*first)) else {
             return Ok(());
         };
-        if data.label().as_str().starts_with(LockRequest::LABEL_PREFIX) {
-            let message = format!(
-                "{} is held by `lock`, so it cannot be a `dlock`: use different names for the two kinds of lock",
-                self.path
-            );
-            return Err(ClusterError::new(ClusterErrorKind::BadValue, message));
-        }
         let message = format!(
             "{} cannot be a lock, because it holds other data: remove {}, or give the lock another name",
             self.path,

@@ -9,7 +9,7 @@ use dhlrs_store::cluster_layout::DLOCK;
 
 use crate::layout::is_random_label;
 use crate::layout::job_ids::{JOB_IDS, bags, id_of};
-use crate::layout::locks::{is_claim, tagging};
+use crate::layout::locks::{is_session_claim, tagging};
 
 /// The maximum number of stale entries of a queue that one round of housekeeping removes.
 const ROUND_ENTRIES_MAX: usize = 4_096;
@@ -17,7 +17,8 @@ const ROUND_ENTRIES_MAX: usize = 4_096;
 /// Returns the edit that tags a lock of a7a8b6a, which wrote no tag. `None`: this child of `locks` has a tag, or is other
 /// data.
 pub(crate) fn tagging_of_untagged(lock: BagNode<'_>) -> Option<Edit> {
-    if lock.attribute(DLOCK).is_some() || lock.is_empty() || !lock.children().all(is_claim) {
+    if lock.attribute(DLOCK).is_some() || lock.is_empty() || !lock.children().all(is_session_claim)
+    {
         return None;
     }
     tagging(lock.path()).ok()

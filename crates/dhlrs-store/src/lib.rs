@@ -105,7 +105,7 @@ pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 pub use machine::old_replicas::ReturnProgress;
 pub use machine::replica_status::CutOff;
-pub use migrate::records_with_writers;
+pub use migrate::{old_sessions, records_with_writers};
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
 pub use port::kept_log::start::LogStart;

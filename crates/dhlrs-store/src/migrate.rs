@@ -10,10 +10,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use dhlrs_bag::SubscriberId;
+use dhlrs_bag::{BagNode, Edit, GuardedEdit, SubscriberId, Tree};
 use dhlrs_clock::Time;
 use dhlrs_codec::{self as codec, DecodeError};
 use dhlrs_feed::{FeedId, FeedSet};
+use dhlrs_path::Path;
 use dhlrs_wire::{
     ATTRIBUTION_BYTES_MAX, DraftCause, Refusal, RefusalCause, RefusalKind, ReplacedBag, Reply,
     Revision, WriteOutcome,
@@ -26,6 +27,7 @@ use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::gap::{Gaps, from_cursor};
 use crate::durable::record::{Left, Merged, Record, Writer};
 use crate::error::StoreError;
+use crate::kinds::cluster_layout::{RESERVED, SESSIONS, is_random_label, member_of, session_path};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::serving::forward::cause::answer_id;
@@ -80,6 +82,46 @@ fn note_of<'a>(spans: &mut &'a [u8], revision: u64) -> Option<&'a [u8]> {
         }
         *spans = rest;
     }
+}
+
+/// Returns the cluster sessions of releases up to 0.1.3, with their timeouts in ms. They are in the bag `sessions`, beside
+/// the data of users.
+pub fn old_sessions(tree: &Tree) -> impl Iterator<Item = (BagNode<'_>, u64)> {
+    let root = tree.root();
+    let bag = root
+        .child(SESSIONS)
+        .filter(|_| root.child(RESERVED).is_none());
+    bag.into_iter()
+        .flat_map(|bag| bag.children())
+        .filter_map(|session| {
+            let timeout_ms = session.attribute("timeout_ms")?.as_int()?.try_into().ok()?;
+            let is_session =
+                is_random_label(session.label().as_str()) && member_of(session).is_some();
+            is_session.then_some((session, timeout_ms))
+        })
+}
+
+/// Returns the edits that move each of the [`old_sessions`] under the reserved label, its new path, and its timeout in ms.
+pub(crate) fn moves_of_sessions(tree: &Tree) -> Vec<(Vec<GuardedEdit>, Path<'static>, u64)> {
+    let moves = (1..)
+        .zip(old_sessions(tree))
+        .filter_map(|(count, (old, timeout_ms))| {
+            let new = session_path(old.label().as_str()).ok()?;
+            let copy = Edit::SetAttributes {
+                path: new.clone(),
+                attributes: old.attributes().clone(),
+            };
+            let emptied = old
+                .parent()
+                .filter(|bag| bag.len() == count && bag.attributes().is_empty());
+            let path = emptied.unwrap_or(old).path();
+            Some((
+                vec![copy.into(), Edit::Remove { path }.into()],
+                new,
+                timeout_ms,
+            ))
+        });
+    moves.collect()
 }
 
 /// Signs the events that an earlier release has left unsigned in a store with a root key.

@@ -25,7 +25,7 @@ use crate::serving::derivations::Derivations;
 use crate::serving::derived_values::Deriving;
 use crate::serving::forward::lifecycle::Forwarding;
 use crate::serving::forward::{Duty, Forwards};
-use crate::serving::locks::LockQueues;
+use crate::serving::locks::LockWaiters;
 use crate::serving::questions::Questions;
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
@@ -48,7 +48,7 @@ pub(crate) struct Serving {
     pub(crate) readers: Readers,
     pub(crate) questions: Questions,
     pub(crate) searches: Searches,
-    pub(crate) locks: LockQueues,
+    pub(crate) locks: LockWaiters,
 }
 
 impl Serving {
@@ -65,7 +65,7 @@ impl Serving {
             readers: Readers::default(),
             questions: Questions::default(),
             searches: Searches::default(),
-            locks: LockQueues::default(),
+            locks: LockWaiters::default(),
         }
     }
 
@@ -138,7 +138,6 @@ impl Serving {
 
     pub(crate) fn tick(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         self.reads.expire(now);
-        self.locks.tick(now.monotonic_ms, out);
         self.searches.live.tick(now.monotonic_ms, out);
         self.resolving(state).resolver_tick(now, out);
         self.resolving(state).waiting_tick(now, out);
@@ -152,7 +151,9 @@ impl Serving {
             self.waiting.next_deadline_ms(),
             self.reads.next_deadline_ms(),
             self.questions.next_deadline_ms(),
-            self.locks.next_wake_ms(),
+            self.locks
+                .next_wake_ms()
+                .filter(|_| state.is_open() && !state.tickets.is_full()),
             self.searches.live.next_wake_ms(),
             // While the log is read again, no cursor can be logged, even if it is due.
             self.forwards.next_wake_ms().filter(|_| state.is_open()),

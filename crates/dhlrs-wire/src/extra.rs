@@ -45,8 +45,8 @@ pub enum Extra {
         /// The new TTL. `None`: the bag node never expires.
         ttl: Option<Ttl>,
     },
-    /// A precondition that a lock is still held: the child node that identifies the lock's holder must exist at this
-    /// path.
+    /// A precondition that a lock is still held: the claim at this path must be the lock's first. A write that only
+    /// removes the lock, or only sets its TTL, applies to this claim instead.
     Locked(#[serde(with = "text")] Path<'static>),
     /// Closes the conflict of a removed record on all replicas. This option has no effect in other stores.
     Settle {

@@ -1,6 +1,5 @@
-//! The request for a lock. A lock is a bag with a TTL, and its one child identifies the holder.
+//! The request for a lock. A lock is a bag of claims, and the first claim holds it.
 
-use dhlrs_bag::{Branch, Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
@@ -17,10 +16,10 @@ use crate::text;
 pub struct LockRequest {
     #[serde(with = "text::marked")]
     pub path: Path<'static>,
-    /// The label of the child node that identifies the holder: [`LABEL_PREFIX`](Self::LABEL_PREFIX) followed by a
+    /// The label of the claim: [`LABEL_PREFIX`](Self::LABEL_PREFIX) followed by a
     /// random string.
     pub label: String,
-    /// A human-readable name for the holder, stored as the value of the holder's child node.
+    /// A human-readable name for the holder, stored as the value of the claim.
     pub name: String,
     pub ttl_ms: u64,
     /// The time in ms for which the caller keeps retrying. With 0, the caller does not join the queue.
@@ -38,7 +37,7 @@ impl LockRequest {
     /// The maximum combined length of the holder's label and name, in bytes.
     const HOLDER_BYTES_MAX: usize = 1_024;
 
-    /// Validates the request, and returns the path of the holder's child.
+    /// Validates the request, and returns the path of the claim.
     pub fn holder(&self) -> Result<Path<'static>, Refusal> {
         let path = &self.path;
         let why = if path.is_root() || !path.labels_only() || path.query().is_some() {
@@ -64,16 +63,6 @@ impl LockRequest {
         }
     }
 
-    /// Returns the edits that acquire a free lock.
-    pub fn edits(&self) -> Result<Vec<GuardedEdit>, Refusal> {
-        let bag = GuardedEdit {
-            edit: Edit::set(self.path.clone(), Branch::new()),
-            precondition: Some(Precondition::Missing),
-        };
-        let child = Edit::set(self.holder()?, self.name.as_str());
-        Ok(vec![bag, child.into()])
-    }
-
     /// Returns the refusal for a caller that must keep waiting for the lock.
     #[must_use]
     pub fn busy(&self) -> Refusal {
@@ -81,13 +70,10 @@ impl LockRequest {
         Refusal::new(RefusalKind::PreconditionFailed, message)
     }
 
-    /// Returns the refusal for a path that is occupied by a bag node without a TTL.
+    /// Returns the refusal for a path that is occupied by other data.
     #[must_use]
     pub fn occupied(&self) -> Refusal {
-        let message = format!(
-            "{} holds data that never expires, or is a `dlock`: a lock needs a path of its own",
-            self.path
-        );
+        let message = format!("{} holds data: a lock needs a path of its own", self.path);
         Refusal::new(RefusalKind::Exists, message)
     }
 }

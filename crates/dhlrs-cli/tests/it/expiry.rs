@@ -141,7 +141,7 @@ fn a_stopped_command_keeps_the_lock_until_its_children_have_ended() {
     says(
         &host.run("dhlrs lock //main/l.inner -- true"),
         3,
-        &["would expire with it"],
+        &["inside the lock l"],
     );
     holder.signal("-TERM");
     assert_eq!(holder.end().code, 143);

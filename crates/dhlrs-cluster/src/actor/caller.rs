@@ -14,8 +14,8 @@ use crate::actor::context::SCOPE;
 use crate::actor::host::Hosts;
 use crate::actor::{ActorAnswer, ActorCall, ActorId, CALL_TIME_MAX, Cancellation};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::locks::session_of;
-use crate::layout::{LOCKS, SESSIONS, children, path_of};
+use crate::layout::locks::{session_bag, session_of, sessions};
+use crate::layout::{LOCKS, path_of};
 use crate::member::MemberHandle;
 use crate::process::phase::Phase;
 use crate::process::session::offers;
@@ -175,7 +175,7 @@ impl ActorRef {
         lock: &Path<'_>,
         mismatches: &mut Mismatches,
     ) -> Result<Option<(MemberId, Label)>, ClusterError> {
-        let untried = children(tree, SESSIONS).filter(|session| {
+        let untried = sessions(tree).filter(|session| {
             offers(*session, &self.id.actor) && !mismatches.sessions.contains(session.label())
         });
         let untried = Vec::from_iter(untried);
@@ -190,10 +190,7 @@ impl ActorRef {
             .and_then(|lock| lock.child_at(0))
             .filter(|_| !is_released);
         let session = match claim.and_then(|claim| session_of(claim.label().as_str())) {
-            Some(holder) => tree
-                .root()
-                .child(SESSIONS)
-                .and_then(|sessions| sessions.child(holder)),
+            Some(holder) => session_bag(tree).and_then(|sessions| sessions.child(holder)),
             None => dhlrs_raft::random()?
                 .checked_rem(untried.len() as u64)
                 .map(|place| untried[place as usize]),

@@ -16,7 +16,7 @@ use crate::actor::instance::Instance;
 use crate::actor::mailbox::{Caller, Letter};
 use crate::actor::{ACTOR_CALLS_MAX, Actor, ActorAnswer, ActorCall, Cancellation};
 use crate::error::ClusterError;
-use crate::layout::SESSIONS;
+use crate::layout::locks::session_bag;
 use crate::member::{MemberHandle, WeakMember};
 use crate::mutex::lock;
 use crate::process::phase::Phase;
@@ -141,7 +141,7 @@ pub(crate) async fn offer<A: Actor>(
         .send_if_modified(|offers| offers.insert(A::NAME));
     let is_offered = |tree: &Snapshot, _| {
         let session = process.session.borrow().clone()?;
-        offers(tree.root().child(SESSIONS)?.child(&session.label)?, A::NAME).then_some(())
+        offers(session_bag(tree)?.child(&session.label)?, A::NAME).then_some(())
     };
     Ok(process.first.store.published_when(is_offered).await?)
 }

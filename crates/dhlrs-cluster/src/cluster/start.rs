@@ -26,7 +26,7 @@ use crate::config::secret::{identity_of_name, identity_of_secret, other_key};
 use crate::config::{ClusterConfig, Settings};
 use crate::discovery::{Discovery, Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::SESSIONS;
+use crate::layout::RESERVED;
 use crate::member::MemberHandle;
 use crate::process::Process;
 use crate::process::claims::{Claims, release_dropped};
@@ -190,7 +190,7 @@ impl Prepared {
             }
             let options = (self.config.extend_store)(options);
             let covers_sessions = |pattern: &&Pattern| {
-                Path::parse(SESSIONS).is_ok_and(|path| pattern.matches_path(&path))
+                Path::parse(RESERVED).is_ok_and(|path| pattern.matches_path(&path))
             };
             if let Some(pattern) = options.sent_patterns().find(covers_sessions) {
                 let warning = format!(
@@ -253,7 +253,7 @@ impl Prepared {
                 "two shards have the same forward or topic, and would undo or repeat each other's work: select one shard with `options.has_name`",
             ));
         }
-        let sessions = Path::parse(SESSIONS).unwrap_or_default();
+        let sessions = Path::parse(RESERVED).unwrap_or_default();
         if let Some(check) = self
             .checks
             .iter()

@@ -4,25 +4,33 @@ use std::fmt;
 use std::time::Duration;
 
 use dhlrs_bag::document::Document;
-use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Precondition, TypedError, Value};
+use dhlrs_bag::{Edit, GuardedEdit, Precondition, TypedError};
 use dhlrs_document::{Basis, StoredCopy};
 use dhlrs_path::Path;
-use dhlrs_wire::{RefusalKind, Revision, RevisionFrom};
+use dhlrs_wire::{RefusalKind, Revision, RevisionFrom, Ttl};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::values::{setting, updating};
-use crate::layout::{EXPIRES, Key, has_expired, only_if, value_of};
+use crate::layout::{Key, only_if, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
 /// How long [`Compute`] retries after conflicts.
 const COMPUTE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The effect of a write on the TTL of its key.
+#[derive(Clone, Copy, Debug)]
+enum NewTtl {
+    /// A write with a revision precondition keeps the TTL, and any other write clears it.
+    Usual,
+    Cleared,
+    Set(Duration),
+}
 
 /// The key of a write, and its options.
 #[derive(Debug)]
@@ -32,6 +40,7 @@ struct Target {
     /// The revision since which the key must have existed unchanged. `None`: no such precondition.
     unchanged_since: Option<RevisionFrom>,
     fences: Vec<GuardedEdit>,
+    ttl: NewTtl,
     timeout: Duration,
 }
 
@@ -42,6 +51,7 @@ impl Target {
             key,
             unchanged_since: None,
             fences: Vec::new(),
+            ttl: NewTtl::Usual,
             timeout: DEFAULT_TIMEOUT,
         }
     }
@@ -51,8 +61,6 @@ impl Target {
         Ok((key, self.place.path.child(&key.label)?))
     }
 
-    /// Queries the store for whether `expire` has given the key a TTL. Such a TTL is not visible in the key's
-    /// attributes.
     async fn has_deadline(&self) -> Result<bool, ClusterError> {
         let (_, path) = self.key()?;
         let question = self.place.shard().store.time_to_live(path);
@@ -73,6 +81,14 @@ impl Target {
             .transaction(edits)
             .literal()
             .timeout(self.timeout);
+        write = match self.ttl {
+            NewTtl::Usual => write,
+            NewTtl::Cleared => write.expire(&path, None),
+            NewTtl::Set(ttl) => {
+                let [min, max] = [1, Ttl::MS_MAX].map(Duration::from_millis);
+                write.expire(&path, ttl.clamp(min, max))
+            }
+        };
         if let Some(revision) = self.unchanged_since {
             write = write.guard(path, revision);
         }
@@ -89,7 +105,6 @@ impl Target {
 pub struct Insert<const FENCES: bool = true> {
     target: Target,
     document: Result<Document, TypedError>,
-    ttl: Option<Duration>,
     only_if_missing: bool,
 }
 
@@ -102,15 +117,13 @@ impl<const FENCES: bool> Insert<FENCES> {
         Self {
             target: Target::new(place, key),
             document,
-            ttl: None,
             only_if_missing: false,
         }
     }
 
-    /// Sets the TTL of the key. The deadline is computed from this machine's clock. The key stays visible until the leader's
-    /// clock reaches the deadline and the leader removes it.
+    /// Sets the TTL of the key, between 1 ms and 100 years. Without this option, the insertion clears the TTL.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.ttl = Some(ttl);
+        self.target.ttl = NewTtl::Set(ttl);
         self
     }
 
@@ -146,14 +159,13 @@ impl<const FENCES: bool> IntoFuture for Insert<FENCES> {
     type Output = Result<Revision, ClusterError>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
-    fn into_future(self) -> Self::IntoFuture {
+    fn into_future(mut self) -> Self::IntoFuture {
+        if let (NewTtl::Usual, Some(_)) = (self.target.ttl, self.target.unchanged_since) {
+            self.target.ttl = NewTtl::Cleared;
+        }
         Box::pin(async move {
             let (key, path) = self.target.key()?;
-            let mut attributes = key.attributes()?;
-            if let Some(ttl) = self.ttl {
-                attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
-            }
-            let edit = setting(path, self.document?, attributes);
+            let edit = setting(path, self.document?, key.attributes()?);
             let precondition = self.only_if_missing.then_some(Precondition::Missing);
             self.target
                 .write(vec![GuardedEdit { edit, precondition }])
@@ -253,8 +265,7 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
         }
     }
 
-    /// Lets the key expire this long after the call, as [`Insert::ttl`] does. A key whose TTL has expired is treated as
-    /// missing.
+    /// Lets the key expire this long after the call, as [`Insert::ttl`] does.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some((ttl, true));
         self
@@ -303,28 +314,28 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                 .await;
             let began = Instant::now();
             loop {
-                let (tree, revision) = target
-                    .place
-                    .shard()
-                    .read(ReadLevel::Linearizable, target.timeout)
-                    .await?;
+                let shard = target.place.shard();
+                let read = shard.read(ReadLevel::Linearizable, target.timeout);
+                // The two requests share one round trip to the quorum.
+                let asked =
+                    async { Ok(matches!(ttl, Some((_, false))) && target.has_deadline().await?) };
+                let ((tree, revision), has_ttl) = tokio::try_join!(read, asked)?;
                 let (key, path) = target.key()?;
                 turn.note_progress();
                 let stored = tree.stored_node(&path);
-                let (was_there, now) = (stored.is_some(), timestamp_in(Duration::ZERO));
-                let stored = stored.filter(|stored| ttl.is_none() || !has_expired(*stored, now));
+                let was_there = stored.is_some();
                 let old: Option<V> = stored.map(value_of).transpose()?;
                 let mut basis = None;
                 if let Some((stored, old)) = stored.zip(old.as_ref()) {
                     basis = Some(Basis::new(StoredCopy::of(stored)?, old)?);
                 }
-                let has_ttl = stored.is_some_and(|stored| stored.attribute(EXPIRES).is_some());
                 drop(tree);
-                let mut attributes = Attributes::new();
+                let mut new_ttl = NewTtl::Usual;
+                // The key may have been created between the two answers, so a missing TTL is asked for again.
                 if let Some((ttl, replaces)) = ttl
-                    && (replaces || basis.is_none() || !has_ttl && !target.has_deadline().await?)
+                    && (replaces || !was_there || !has_ttl && !target.has_deadline().await?)
                 {
-                    attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
+                    new_ttl = NewTtl::Set(ttl);
                 }
                 let new = change(old);
                 let document = new.as_ref().map(Document::from_type).transpose()?;
@@ -332,16 +343,19 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     (None, _) if !was_there || !removes => return Ok(None),
                     (None, _) => vec![Edit::Remove { path }.into()],
                     (Some(document), Some(basis)) => {
-                        let mut edits = updating(&basis, &document, target.fences.len() + 1)?;
-                        edits.push(Edit::SetAttributes { path, attributes }.into());
-                        edits
+                        updating(&basis, &document, target.fences.len() + 1)?
                     }
                     (Some(document), None) => {
-                        attributes.merge(&key.attributes()?);
-                        let edit = setting(path, document, attributes);
-                        let precondition = (!was_there).then_some(Precondition::Missing);
-                        vec![GuardedEdit { edit, precondition }]
+                        vec![only_if(
+                            Precondition::Missing,
+                            setting(path, document, key.attributes()?),
+                        )]
                     }
+                };
+                target.ttl = if new.is_some() {
+                    new_ttl
+                } else {
+                    NewTtl::Usual
                 };
                 target.unchanged_since = was_there.then(|| revision.into());
                 match target.write(edits).await {

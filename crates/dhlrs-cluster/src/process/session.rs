@@ -1,24 +1,24 @@
 //! The cluster session: a bag node that shows that this process is alive.
 //!
 //! The process renews the session after a fifth of the session timeout. The process considers the session lost after
-//! four fifths of the timeout, measured from when it sent the last acknowledged renewal. The leader's store removes the
-//! session only after the whole timeout.
+//! four fifths of the timeout, measured from when it sent the last acknowledged renewal. The session's TTL is the
+//! whole timeout.
 
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, BagNode, Edit, List, Snapshot, Value};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
-use dhlrs_store::cluster_layout::{MEMBER, TIMEOUT_MS};
+use dhlrs_store::cluster_layout::{MEMBER, session_path};
+use dhlrs_wire::Ttl;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{SESSIONS, attributes, random_label, set};
+use crate::layout::{attributes, random_label, set};
 use crate::process::Process;
 use crate::process::shard::RETRY_TIME;
 
 const OFFERS: &str = "offers";
-const RENEWED: &str = "renewed";
 /// The member warns when this many new sessions in a row were not acknowledged in time. A normal election can delay a
 /// few sessions, so a lower count is not reported.
 const LATE_SESSIONS_MAX: u64 = 3;
@@ -51,7 +51,7 @@ impl Session {
     }
 
     fn path(&self) -> Result<Path<'static>, ClusterError> {
-        Ok(Path::from_labels([SESSIONS, &self.label])?)
+        Ok(session_path(&self.label)?)
     }
 }
 
@@ -115,15 +115,7 @@ async fn begin(
         },
         Instant::now(),
     );
-    let (tree, _) = process.first.copy()?;
-    if tree.root().child(SESSIONS).is_some_and(|all| !all.is_bag()) {
-        process.warn(
-            "the value at `sessions` is being overwritten, because the cluster stores its sessions \
-            there: store your value under another name",
-        );
-    }
-    drop(tree);
-    let mut edit = set(session.path()?, None, Some(account(process, 0)?));
+    let mut edit = set(session.path()?, None, Some(account(process)?));
     if let Edit::Set { overwrite, .. } = &mut edit {
         *overwrite = true;
     }
@@ -133,6 +125,7 @@ async fn begin(
     }
     store
         .transaction(edits)
+        .with_ttl(session.path()?, Some(ttl_of(process)))
         .timeout(process.session_timeout * 2 / 5)
         .await?;
     Ok((session, sent))
@@ -152,14 +145,15 @@ async fn renew(
         true => acknowledged + interval,
         false => acknowledged,
     };
-    for count in 1.. {
+    loop {
         tokio::select! {
             () = sleep_until(due) => {}
             _ = offers.changed() => {}
         }
         let (sent, deadline) = (Instant::now(), acknowledged + lease);
         let renewal = async {
-            let write = store.set_attributes(session.path()?, account(process, count)?);
+            let write = store.set_attributes(session.path()?, account(process)?);
+            let write = write.with_ttl(session.path()?, Some(ttl_of(process)));
             Ok::<_, ClusterError>(write.if_present().timeout(lease).await?)
         };
         if sent >= deadline {
@@ -175,7 +169,11 @@ async fn renew(
     }
 }
 
-fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> {
+fn ttl_of(process: &Process) -> Ttl {
+    Ttl::new(process.session_timeout, true)
+}
+
+fn account(process: &Process) -> Result<Attributes, ClusterError> {
     let offers = process
         .offers
         .borrow()
@@ -187,13 +185,6 @@ fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> 
         (
             OFFERS,
             Value::List(List::new(offers).map_err(ClusterError::bad_value)?),
-        ),
-        (RENEWED, renewed.into()),
-        (
-            TIMEOUT_MS,
-            i64::try_from(process.session_timeout.as_millis())
-                .unwrap_or(i64::MAX)
-                .into(),
         ),
     ])
 }
@@ -209,7 +200,7 @@ pub(crate) async fn flush_writes(process: &Process) -> Result<Snapshot, ClusterE
     let written = process
         .first
         .store
-        .set_attributes(session.path()?, account(process, -1)?)
+        .set_attributes(session.path()?, account(process)?)
         .if_present()
         .await?;
     Ok(process.first.copy_at(written.revision.number).await?.0)

@@ -9,8 +9,8 @@ use dhlrs_wire::{Problem, ProblemKind};
 use tokio::time::sleep;
 
 use crate::layout::jobs::{DEAD, taken_jobs};
-use crate::layout::locks::{is_claim, session_of, tidying};
-use crate::layout::{LOCKS, QUEUES, SESSIONS, children, is_random_label, only_if};
+use crate::layout::locks::{is_session_claim, session_bag, session_of, tidying};
+use crate::layout::{LOCKS, QUEUES, children, is_random_label, only_if};
 use crate::migrate::{stale_job_ids, tagging_of_untagged};
 use crate::process::Process;
 use crate::process::claims::releasing;
@@ -52,14 +52,14 @@ pub(crate) async fn keep_house(process: Arc<Process>) {
 /// Returns the writes that release this process's abandoned claims on locks and jobs. The leader also releases claims
 /// whose session is missing.
 fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chore> {
-    let sessions = tree.root().child(SESSIONS);
+    let sessions = session_bag(tree);
     let claims = children(tree, LOCKS)
         .flat_map(|lock| lock.children())
-        .filter(|child| is_claim(*child))
+        .filter(|child| is_session_claim(*child))
         .chain(taken_jobs(tree));
     let abandoned = claims.filter(|claim| {
         let label = claim.label().as_str();
-        let is_missing = |session| sessions.and_then(|all| all.child(session)).is_none();
+        let is_missing = |session| sessions.is_some_and(|all| all.child(session).is_none());
         process.has_made(label) && process.claims.is_abandoned(*claim)
             || leads && session_of(label).is_some_and(is_missing)
     });

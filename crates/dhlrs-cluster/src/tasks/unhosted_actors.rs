@@ -7,7 +7,8 @@ use dhlrs_bag::{Label, Snapshot};
 use dhlrs_wire::{Problem, ProblemKind};
 use tokio::time::Instant;
 
-use crate::layout::{ACTORS, SESSIONS, children};
+use crate::layout::locks::sessions;
+use crate::layout::{ACTORS, children};
 use crate::process::session::offered;
 
 /// The number of children of `actors` that are examined. A program has fewer types.
@@ -20,7 +21,7 @@ pub(crate) struct Unhosted(BTreeMap<Label, Instant>);
 impl Unhosted {
     /// Returns a problem for each type that has had no host for `grace`. A starting program needs that time to offer its types.
     pub(crate) fn problems(&mut self, tree: &Snapshot, grace: Duration) -> Vec<Problem> {
-        let offers = Vec::from_iter(children(tree, SESSIONS).flat_map(offered));
+        let offers = Vec::from_iter(sessions(tree).flat_map(offered));
         let before = std::mem::take(&mut self.0);
         let mut problems = Vec::new();
         for bag in children(tree, ACTORS).take(TYPES_MAX) {

@@ -1,10 +1,13 @@
 //! Locks, their fences, and their release.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_cluster::ClusterErrorKind;
 use dhlrs_storage::Survival;
+use dhlrs_wire::RefusalKind;
 use futures_util::FutureExt;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use crate::lab::{Lab, soon, until, wait_ms};
@@ -155,28 +158,90 @@ async fn a_dropped_guard_is_out_of_the_way_at_once_and_each_fence_counts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_of_the_store_and_a_dlock_refuse_each_other() {
+async fn a_lock_of_the_store_and_a_dlock_exclude_each_other() {
     let lab = Lab::of_three().await;
     let store = lab[0].store();
     let dlock = lab[1].dlock("oven").await.unwrap();
     let lock = store.lock("locks.oven").await.unwrap();
-    let refused = dlock.lock().await.unwrap_err();
-    assert_eq!(refused.kind(), ClusterErrorKind::BadValue);
-    assert!(!matches!(dlock.try_lock().await, Ok(Some(_))));
+    assert!(dlock.try_lock().await.unwrap().is_none());
+    let mut waiting = dlock.lock().boxed();
+    assert!(
+        timeout(Duration::from_secs(60), &mut waiting)
+            .await
+            .is_err()
+    );
+    let token = lock.token();
     lock.release().await.unwrap();
 
-    let _guard = dlock.lock().await.unwrap();
-    let refused = store.lock("locks.oven").await.unwrap_err();
-    assert!(refused.message().contains("dlock"), "{refused}");
+    let guard = soon(waiting).await.unwrap();
+    assert!(guard.token() > token);
+    let refused = store.lock("locks.oven").no_wait().await.unwrap_err();
+    assert_eq!(refused.refusal(), Some(RefusalKind::PreconditionFailed));
+    guard.unlock().await.unwrap();
+    let lock = store.lock("locks.oven").no_wait().await.unwrap();
+    lock.release().await.unwrap();
+    assert!(store.get("locks.oven").await.unwrap().is_none());
+}
 
-    for lead_ms in 0..8 {
-        let dlock = lab[2].dlock(&format!("race{lead_ms}")).await.unwrap();
-        let (guard, lock) = tokio::join!(dlock.lock(), async {
-            wait_ms(lead_ms).await;
-            store.lock(format!("locks.race{lead_ms}")).await
+#[tokio::test(start_paused = true)]
+async fn waiters_of_both_kinds_keep_their_order_through_an_election() {
+    let mut lab = Lab::of_three().await;
+    let [leader, one, other] = lab.by_role();
+    let held = lab[one].store().lock("locks.l").await.unwrap();
+    let turns = Arc::new(Mutex::new(Vec::new()));
+    let mut waiters = JoinSet::new();
+    for number in 0..12 {
+        let (member, turns) = (lab[[one, other][number % 2]].clone(), turns.clone());
+        waiters.spawn(async move {
+            let note = |token| turns.lock().unwrap().push((number, token));
+            if number % 3 == 1 {
+                note(
+                    member
+                        .dlock("l")
+                        .await
+                        .unwrap()
+                        .lock()
+                        .await
+                        .unwrap()
+                        .token(),
+                );
+            } else {
+                note(member.store().lock("locks.l").await.unwrap().token());
+            }
         });
-        assert_ne!(guard.is_ok(), lock.is_ok());
+        until("the waiter is queued", || {
+            lab.labels(leader, "locks.l").len() == number + 2
+        })
+        .await;
     }
+    lab.crash(leader, Survival::SyncedOnly).await;
+    wait_ms(60_000).await;
+    assert!(turns.lock().unwrap().is_empty());
+    held.release().await.unwrap();
+    soon(waiters.join_all()).await;
+    let turns = turns.lock().unwrap();
+    assert!(
+        turns.iter().map(|(number, _)| *number).eq(0..12),
+        "{turns:?}"
+    );
+    assert!(turns.is_sorted_by(|a, b| a.1 < b.1), "{turns:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_bag_sessions_belongs_to_users() {
+    let lab = Lab::of_three().await;
+    let (store, dlock) = (lab[0].store(), lab[1].dlock("l").await.unwrap());
+    let guard = dlock.lock().await.unwrap();
+    store.set("sessions.u1", "Ana").await.unwrap();
+    assert_eq!(lab.labels(lab.leader(), "sessions"), ["u1"]);
+    let revision = store.set("sessions", 3).await.unwrap().revision;
+    assert!(
+        timeout(Duration::from_secs(60), guard.lost())
+            .await
+            .is_err()
+    );
+    // Renewals make no revisions either.
+    assert_eq!(store.published().unwrap().1, revision);
 }
 
 #[tokio::test(start_paused = true)]

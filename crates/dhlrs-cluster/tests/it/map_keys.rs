@@ -128,9 +128,19 @@ async fn the_newest_time_of_a_key_holds_whether_the_map_or_the_store_has_set_it(
     let map = lab[0].dhashmap::<u32, u32>("m").await.unwrap();
     let store = lab[1].store();
     let hours = |count: u64| Duration::from_secs(3_600 * count);
-    for key in 0..5 {
+    for key in 0..7 {
         map.insert(key, 0).ttl(hours(1)).await.unwrap();
     }
+    let far = Value::Timestamp(Timestamp::from_ns(i64::MAX));
+    for key in [1, 2, 3] {
+        store
+            .set(format!("maps.m.{key}?expires"), far.clone())
+            .await
+            .unwrap();
+    }
+    map.insert(5, 1).await.unwrap();
+    let (_, revision) = lab[0].store().published().unwrap();
+    map.insert(6, 0).if_revision(revision).await.unwrap();
     store.expire("maps.m.1", None).await.unwrap();
     store.expire("maps.m.2", hours(30)).await.unwrap();
     store.expire("maps.m.3", hours(1)).await.unwrap();
@@ -140,7 +150,7 @@ async fn the_newest_time_of_a_key_holds_whether_the_map_or_the_store_has_set_it(
         .ttl_if_none(hours(1))
         .await
         .unwrap();
-    for (key, expected) in [Some(1), None, Some(30), Some(40), Some(50)]
+    for (key, expected) in [Some(1), None, Some(30), Some(40), Some(50), None, None]
         .into_iter()
         .enumerate()
     {

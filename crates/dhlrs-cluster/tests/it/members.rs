@@ -85,7 +85,7 @@ async fn a_closing_leader_costs_the_others_no_election() {
         "{:?}",
         began.elapsed()
     );
-    assert_eq!(lab.labels(other, "sessions").len(), 2);
+    assert_eq!(lab.labels(other, "_dhlrs.sessions").len(), 2);
     assert_eq!(
         lab[leader].dlock("l").await.unwrap_err().kind(),
         ClusterErrorKind::Closed

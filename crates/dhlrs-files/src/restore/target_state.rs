@@ -7,8 +7,8 @@ use dhlrs_bag::{Bag, BagNode, Edit, Label, Name, Timestamp, Value, marks};
 use dhlrs_node::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
-use dhlrs_store::NEIGHBOURS_MAX;
-use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES};
+use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES, expires_ms, is_claim};
+use dhlrs_store::{NEIGHBOURS_MAX, old_sessions};
 
 use super::earlier::{Earlier, now_ms, unfit, whole};
 use crate::attached::attachments;
@@ -57,10 +57,20 @@ impl Wanted {
                         .iter()
                         .any(|tree| tree.node(path).is_some())
             });
+        let sessions = old_sessions(&self.tree).filter(|_| past.is_strong);
+        let with_its_lock = |path: Path<'static>| {
+            let claim = self.present.node(&path).or_else(|| self.tree.node(&path));
+            let lock = claim
+                .filter(|claim| is_claim(*claim) && claim.depth() > 1)
+                .and_then(|claim| claim.parent());
+            lock.map_or(path, |lock| lock.path())
+        };
         let paths: BTreeSet<_> = held_then
             .map(|(path, _)| path.clone())
             .chain(held)
+            .map(with_its_lock)
             .chain(of_members)
+            .chain(sessions.map(|(session, _)| session.path()))
             .collect();
         for path in &paths {
             if self.top.starts_with(path) {
@@ -110,15 +120,22 @@ impl Wanted {
             let both = self.present.node(path).zip(self.tree.node(path));
             both.is_some_and(|(present, wanted)| present.value() == wanted.value())
         };
+        // The attribute of a map's key sets the deadline.
+        let has_attribute =
+            |path: &Path<'_>| past.is_strong && self.tree.node(path).and_then(expires_ms).is_some();
         let ended = expiring.iter().filter(|path| {
             is_restored(path)
+                && !has_attribute(path)
                 && past.tree.node(path).is_some()
                 && !past.deadlines.contains_key(path)
         });
         self.deadlines = ended.map(|path| (path.clone(), None)).collect();
         let mut renewed = Vec::new();
         for (path, deadline) in &past.deadlines {
-            if !is_restored(path) || is_unchanged(path) && expiring.contains(path) {
+            if !is_restored(path)
+                || has_attribute(path)
+                || is_unchanged(path) && expiring.contains(path)
+            {
                 continue;
             }
             let mut left_ms = deadline.left_ms(now_ms);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use dhlrs_bag::{BagNode, Tree, Value};
 use dhlrs_store::cluster_layout::{
     ACTOR_LOCK_PREFIX, ACTORS, DEAD, DELAYED, DLOCK, LOCKS, QUEUES, READY, READY_SINCE, TAKEN,
+    is_session_claim,
 };
 use serde_json::{Map, Value as Json, json};
 
@@ -26,7 +27,8 @@ pub(super) fn numbers(tree: &Tree, now_ms: i64) -> Json {
 
 /// Returns the number of `dlock` claims that are queued behind a holder.
 pub(super) fn dlock_waiters(tree: &Tree) -> u64 {
-    held_locks(tree).map(|lock| lock.len() - 1).sum()
+    let waiters = held_locks(tree).flat_map(|lock| lock.children().skip(1));
+    waiters.filter(|claim| is_session_claim(*claim)).count() as u64
 }
 
 /// Returns `None` if the bag node is not a queue.

@@ -1,5 +1,4 @@
-//! A lock is a bag with a TTL. The label of its only child identifies the holder, and the child's existence is a
-//! precondition of each later write.
+//! A lock is a bag of claims, and the first claim holds it. Being first is a precondition of the holder's later writes.
 
 mod claim;
 
@@ -21,7 +20,8 @@ const DEFAULT_TTL: Duration = Duration::from_secs(15);
 
 impl StoreHandle {
     /// Acquires the lock at a path of an owned or a strong store. Waiters are served in FIFO order, and keep waiting through
-    /// an outage. Dropping the future leaves the queue. `dhlrs lock` and the Python and JavaScript clients use the same lock.
+    /// an outage. Dropping the future leaves the queue. `dhlrs lock`, the Python and JavaScript clients and a cluster's
+    /// `dlock` use the same lock.
     ///
     /// ```
     #[doc = example_with_store!()]
@@ -124,7 +124,7 @@ impl StoreLock {
         Self { claim, token, loss }
     }
 
-    /// The fencing token: the revision at which the lock was acquired. It increases with each holder.
+    /// The fencing token: the revision that created the claim of this holder. It increases with each holder.
     #[must_use]
     pub const fn token(&self) -> u64 {
         self.token

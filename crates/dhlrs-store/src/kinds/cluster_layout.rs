@@ -1,6 +1,8 @@
-//! The labels and attributes under which a cluster keeps its primitives in a strong store.
+//! The labels and attributes under which a cluster keeps its primitives in a strong store, and any store its locks.
 
-use dhlrs_bag::{BagNode, Timestamp, Value};
+use dhlrs_bag::{BagNode, Value};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::LockRequest;
 
 use crate::kinds::ruled::RULES_NODE;
 
@@ -12,12 +14,14 @@ pub const LOCKS: &str = "locks";
 pub const MAPS: &str = "maps";
 /// The bag of work queues.
 pub const QUEUES: &str = "queues";
-/// The bag with the cluster session of each member.
+/// The bag that is reserved for the bookkeeping of a cluster.
+pub const RESERVED: &str = "_dhlrs";
+/// The bag in [`RESERVED`] with the cluster session of each member.
 pub const SESSIONS: &str = "sessions";
 /// The bag with the newest message of each topic.
 pub const TOPICS: &str = "topics";
 /// The bags in which members keep their own records.
-pub const BAGS_OF_MEMBERS: [&str; 3] = [SESSIONS, LOCKS, RULES_NODE];
+pub const BAGS_OF_MEMBERS: [&str; 3] = [RESERVED, LOCKS, RULES_NODE];
 
 /// The bag of a queue with the jobs that wait for a worker.
 pub const READY: &str = "ready";
@@ -38,17 +42,70 @@ pub const DLOCK: &str = "dlock";
 pub const KEY_DEPTH: usize = 3;
 /// The attribute that stores the original map key when the label is a hash of the key.
 pub const KEY: &str = "key";
-/// The attribute with the time at which a key of a map is removed.
+/// The attribute whose timestamp sets the deadline of a map's key.
 pub const EXPIRES: &str = "expires";
 /// The attribute of a cluster session with the id of its member.
 pub const MEMBER: &str = "member";
-/// The attribute with the time in ms after which a cluster session that was not renewed is removed.
-pub const TIMEOUT_MS: &str = "timeout_ms";
 
-/// Whether a key of a map is due for removal.
+/// Returns the wall-clock time in a key's attribute [`EXPIRES`]. `None`: the bag node is not a key of a map, or lacks the
+/// attribute.
 #[must_use]
-pub fn has_expired(key: BagNode<'_>, now: Timestamp) -> bool {
-    matches!(key.attribute(EXPIRES), Some(Value::Timestamp(expires)) if *expires <= now)
+pub fn expires_ms(key: BagNode<'_>) -> Option<u64> {
+    let Value::Timestamp(expires) = key.attribute(EXPIRES)? else {
+        return None;
+    };
+    let is_key = key.depth() == KEY_DEPTH && key.parent()?.parent()?.label().as_str() == MAPS;
+    is_key.then(|| {
+        u64::try_from(expires.as_ns())
+            .unwrap_or(0)
+            .div_ceil(1_000_000)
+    })
+}
+
+/// Returns the path of a cluster session.
+///
+/// # Errors
+///
+/// Fails if `label` is not a valid label.
+pub fn session_path(label: &str) -> Result<Path<'static>, ParsePathError> {
+    Path::from_labels([RESERVED, SESSIONS, label])
+}
+
+pub(crate) fn is_session(node: BagNode<'_>) -> bool {
+    let top = node.parent().and_then(|bag| bag.parent());
+    top.is_some_and(|top| top.depth() == 1 && top.label().as_str() == RESERVED)
+}
+
+/// Returns the label of the session that has made a claim. `None`: `label` is not that of a session's claim.
+#[must_use]
+pub fn session_of(label: &str) -> Option<&str> {
+    let (session, number) = label.split_once('-')?;
+    let is_number = !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok();
+    (is_number && is_random_label(session)).then_some(session)
+}
+
+/// Whether a child of a lock is the claim of a `dlock`, which ends with its session.
+#[must_use]
+pub fn is_session_claim(child: BagNode<'_>) -> bool {
+    session_of(child.label().as_str()).is_some()
+        && matches!(child.stored_value(), Some(Value::Null))
+}
+
+/// Whether a child of a lock is a claim of either kind.
+#[must_use]
+pub fn is_claim(child: BagNode<'_>) -> bool {
+    child
+        .label()
+        .as_str()
+        .starts_with(LockRequest::LABEL_PREFIX)
+        || is_session_claim(child)
+}
+
+/// Whether a bag node is a bag that has nothing of its own besides its children, so that it can go with its last claim.
+#[must_use]
+pub fn is_bare_lock(lock: BagNode<'_>) -> bool {
+    let tags = usize::from(lock.attribute(DLOCK).is_some());
+    lock.is_bag() && lock.parent().is_some() && lock.attributes().len() == tags
 }
 
 /// Returns the id of the member that owns this session bag node.

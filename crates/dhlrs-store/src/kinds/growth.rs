@@ -4,7 +4,7 @@ use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Intent};
 
-use crate::kinds::cluster_layout::{BAGS_OF_MEMBERS, MEMBER, SESSIONS};
+use crate::kinds::cluster_layout::BAGS_OF_MEMBERS;
 use crate::write::intent::is_consumed_position;
 
 /// The maximum size in bytes of a replacement value or of new attributes. Larger writes would fill the log.
@@ -128,14 +128,6 @@ fn tried(bag: &Bag, intent: &Intent) -> Bag {
 /// could start in order to remove data. Users may keep data in the same bags, so the edit must also be small.
 fn is_record_of_members(edit: &Edit) -> bool {
     let top = edit.path().step_texts().next();
-    let is_session = match edit {
-        Edit::Set {
-            attributes: Some(attributes),
-            ..
-        }
-        | Edit::SetAttributes { attributes, .. } => attributes.get(MEMBER).is_some(),
-        _ => false,
-    };
-    top.is_some_and(|top| BAGS_OF_MEMBERS.contains(&top) && (top != SESSIONS || is_session))
+    top.is_some_and(|top| BAGS_OF_MEMBERS.contains(&top))
         && dhlrs_codec::encoded_bytes(edit, RECORD_BYTES_MAX).is_ok()
 }

@@ -1,9 +1,9 @@
 //! The strong store kind: the leader of a Raft group validates writes as an owned store does, and the other members
 //! replay its records.
 
+pub(crate) mod map_keys;
 pub(crate) mod read_barrier;
 pub(crate) mod rights;
-pub(crate) mod timed_nodes;
 
 use std::collections::VecDeque;
 
@@ -12,9 +12,9 @@ use dhlrs_wire::{Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalK
 
 use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
+use crate::kinds::strong::map_keys::{follow_attributes, replacing_attributes};
 use crate::kinds::strong::read_barrier::Confirming;
 use crate::kinds::strong::rights::Rights;
-use crate::kinds::strong::timed_nodes::{TimedNodes, end_replaced_deadlines, replacing_attributes};
 use crate::planted::StrongFault;
 use crate::port::provenance::Currency;
 use crate::port::strong::{GroupFacts, Role};
@@ -45,7 +45,6 @@ pub(crate) struct Strong {
     pub(crate) rights: Rights,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
-    pub(crate) timed_nodes: TimedNodes,
     /// A human-readable description of the Raft group's state.
     pub(crate) state: String,
     /// The member's last report, if any.
@@ -64,7 +63,6 @@ impl Strong {
             rights: Rights::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),
-            timed_nodes: TimedNodes::default(),
             state: "starting".to_owned(),
             report: None,
         }
@@ -116,7 +114,7 @@ impl Strong {
 
         let intent = replacing_attributes(&state.head.bag, intent);
         let (mut ordered, decided) = owned::order(state, &intent, revision, room)?;
-        end_replaced_deadlines(state, &mut ordered);
+        follow_attributes(&state.head, &mut ordered);
         Ok((ordered, decided))
     }
 

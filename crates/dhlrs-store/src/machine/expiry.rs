@@ -1,7 +1,6 @@
-//! The scheduler of all expiry. It removes bag nodes that have expired by a deadline or an attribute, and answers TTL
-//! queries.
+//! The scheduler of all expiry. It removes the bag nodes whose deadlines have passed, and answers TTL queries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, Edit, NodeId};
 use dhlrs_clock::Time;
@@ -9,17 +8,22 @@ use dhlrs_path::Path;
 use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Refusal, RefusalKind, Reply};
 
 use crate::durable::record::Record;
-use crate::kinds::{Concluded, Kind};
+use crate::kinds::Concluded;
+use crate::kinds::cluster_layout::{is_bare_lock, is_claim, is_session};
+use crate::kinds::strong::map_keys::missing_deadlines;
 use crate::machine::Store;
+use crate::machine::locks::{holder_of, holding};
+use crate::migrate::moves_of_sessions;
 use crate::port::strong::{Role, StrongOutput};
 use crate::port::{Output, Outputs};
+use crate::request::Caller;
 use crate::state::checks::CheckedWriter;
 use crate::state::deadlines::Sweep;
 use crate::state::head::Head;
 use crate::write::commit::log_judged;
 use crate::write::expiry::missing;
 
-/// The maximum number of bag nodes of each kind that one tick removes, so that requests are not starved.
+/// The maximum number of bag nodes that one tick removes, so that requests are not starved.
 const TICK_REMOVALS_MAX: usize = 512;
 /// The maximum number of stored expiry times that one tick checks.
 const TICK_DATES_MAX: usize = 2_048;
@@ -57,15 +61,28 @@ impl Store {
     pub(super) fn take_over_expiry(&mut self, now: Time, out: &mut Outputs) {
         self.state.head.deadlines.begin_grace(now);
         self.state.head.deadlines.begin_date_check();
-        if let Some(strong) = self.kind.strong_mut() {
-            strong
-                .timed_nodes
-                .restart_sessions(now, &self.state.published.tree);
-        }
+        self.adopt_old_expiry(now, out);
         self.state.head.deadlines.sweep = Sweep::Removing(now);
         // Ticks remove the rest, because a long step would delay the heartbeats.
         if self.head_has_due(now) {
             self.remove_expired(now, out);
+        }
+    }
+
+    /// Gives deadlines to the keys of maps and to the cluster sessions that releases up to 0.1.3 have stored without one.
+    fn adopt_old_expiry(&mut self, now: Time, out: &mut Outputs) {
+        let head = &mut self.state.head;
+        for (key, deadline) in missing_deadlines(head, head.bag.root()) {
+            head.deadlines.adopt(key, deadline);
+        }
+        let caller = Caller::own(self.state.config.node.clone());
+        for (edits, session, timeout_ms) in moves_of_sessions(&self.state.head.bag) {
+            let extras = vec![holding(session, timeout_ms)];
+            if let Err(refusal) = self.execute_own(now, &caller, edits, extras) {
+                out.push(Output::Warning(format!(
+                    "cannot move a cluster session: {refusal}"
+                )));
+            }
         }
     }
 
@@ -102,20 +119,14 @@ impl Store {
     }
 
     fn head_has_due(&self, time: Time) -> bool {
-        let deadlines = &self.state.head.deadlines;
-        // If the clock has been set back, no tick would remove the keys in between.
-        let wall_ms = time.wall_ms.min(deadlines.now.wall_ms);
-        let strong = self.kind.strong();
-        deadlines.has_due(time) || strong.is_some_and(|own| own.timed_nodes.has_due_key(wall_ms))
+        self.state.head.deadlines.has_due(time)
     }
 
     /// Returns the monotonic time in ms at which expiry processing is next due. `None`: nothing can expire, or this
     /// process cannot write now.
     pub(super) fn next_expiry_ms(&self) -> Option<u64> {
         let deadlines = &self.state.head.deadlines;
-        let strong = self.kind.strong();
-        let timed_ms = strong.and_then(|strong| strong.timed_nodes.next_due_ms(deadlines.now));
-        let first_ms = deadlines.next_due_ms().into_iter().chain(timed_ms).min()?;
+        let first_ms = deadlines.next_due_ms()?;
         let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
         let judges = self.role().is_none() || self.lead().is_some();
         (judges && self.is_open() && !self.state.tickets.is_full()).then_some(due_ms)
@@ -130,30 +141,29 @@ impl Store {
         }
         self.correct_dates(out);
         let ticket = self.state.tickets.number();
-        let mut due = self
-            .state
-            .head
-            .deadlines
-            .take_due(TICK_REMOVALS_MAX, ticket);
-        if let Some(strong) = self.kind.strong_mut() {
-            due.extend(
-                strong
-                    .timed_nodes
-                    .take_due(now, &self.state, TICK_REMOVALS_MAX),
-            );
+        let Head { bag, deadlines, .. } = &mut self.state.head;
+        // A process gives up its session before the timeout, so a grace period would only delay the next holder.
+        let has_grace = |id| !bag.node_by_id(id).is_some_and(is_session);
+        let mut expired_claims = BTreeMap::new();
+        let mut edits = Vec::new();
+        for (id, deadline) in deadlines.take_due(TICK_REMOVALS_MAX, ticket, has_grace) {
+            let Some(mut node) = bag.node_by_id(id) else {
+                continue;
+            };
+            // A lock goes with its last claim.
+            if deadline.ttl.is_held
+                && let Some(lock) = node
+                    .parent()
+                    .filter(|lock| is_claim(node) && is_bare_lock(*lock))
+            {
+                let count = expired_claims.entry(lock.id()).or_insert(0);
+                *count += 1;
+                if *count == lock.len() {
+                    node = lock;
+                }
+            }
+            edits.push(Edit::Remove { path: node.path() }.into());
         }
-        let bag = &self.state.head.bag;
-        let edits: Vec<_> = due
-            .into_iter()
-            .filter_map(|id| {
-                Some(
-                    Edit::Remove {
-                        path: bag.node_by_id(id)?.path(),
-                    }
-                    .into(),
-                )
-            })
-            .collect();
         if !edits.is_empty() {
             self.state.checks.writer = CheckedWriter::Expiry;
             self.conclude(now, Concluded::of(edits, "expired".to_owned()), out);
@@ -179,20 +189,16 @@ impl Store {
     }
 }
 
-pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>) -> Answer {
+pub(super) fn time_to_live(head: &Head, now: Time, path: &Path<'_>) -> Answer {
     // An item of a list of scalars gets a bag node only with its first TTL.
     if dhlrs_bag::marks::scalar_at(&head.bag, path).is_some() {
         return Ok(Reply::TimeToLive(None));
     }
     let node = head.bag.node(path).ok_or_else(|| missing(path))?;
     let deadline = head.deadlines.get(node.id());
-    let by_deadline = deadline.map(|(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms));
-    let by_attribute = kind
-        .strong()
-        .and_then(|strong| strong.timed_nodes.left_ms(now, node));
-    Ok(Reply::TimeToLive(
-        by_deadline.into_iter().chain(by_attribute).min(),
-    ))
+    let deadline = deadline.or_else(|| head.deadlines.get(holder_of(head, node)?.id()));
+    let left_ms = deadline.map(|(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms));
+    Ok(Reply::TimeToLive(left_ms))
 }
 
 /// Lists one page of the expiring bag nodes at, below and above `top`, in the order of their ids.

@@ -1,126 +1,98 @@
-//! Grants locks. The grant to a waiter shares the commit group of the write that has freed the lock.
+//! Locks. A lock is a bag of claims, and the first claim holds it. The claim of a `lock` has a TTL, and the claim of a
+//! `dlock` ends with its cluster session. The tree is the only queue, so the order outlasts a restart and an election.
 
-use dhlrs_bag::MsgId;
+use dhlrs_bag::{BagNode, Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, Reply};
+use dhlrs_path::Path;
+use dhlrs_wire::{Answer, Extra, Intent, LockRequest, Refusal, RefusalKind, Reply, Ttl};
 
 use crate::kinds::Kind;
+use crate::kinds::cluster_layout::{is_bare_lock, is_claim, is_session_claim};
 use crate::kinds::strong::Strong;
 use crate::machine::Store;
-use crate::port::{Output, Outputs};
-use crate::serving::locks::Ask;
+use crate::port::Outputs;
+use crate::request::Caller;
+use crate::serving::locks::{Ask, Woken};
+use crate::state::head::Head;
+
+/// The maximum TTL of a waiter's claim, in ms. A waiter that dies silently delays the next one for up to this time.
+const ABSENCE_MS_MAX: u64 = 10_000;
+/// The time in ms for which a claim outlasts the connection of its waiter, which may return through another member.
+const RETURN_MS_MAX: u64 = 2_000;
 
 impl Store {
-    /// Returns the number of callers that wait in the queues of locks. `O(waiters)`.
+    /// Returns the number of open requests for locks. `O(locks with waiters)`.
     #[must_use]
     pub fn lock_waiters(&self) -> u64 {
-        self.serving.locks.waiters() as u64
+        self.serving.locks.len() as u64
     }
 
     pub(super) fn ask_for_lock(&mut self, now: Time, ask: Ask, out: &mut Outputs) {
-        let Ask { id, request, .. } = &ask;
         if let Some(refusal) = self.lock_outage() {
-            let result = Err(refusal);
-            return out.push(Output::Answer { id: *id, result });
+            return ask.refuse(refusal, out);
         }
-        if !self.state.takes_more(*id, out) {
+        if !self.state.takes_more(ask.id, out) {
             return;
         }
-        match self.must_wait(&ask) {
-            Ok(true) => self.serving.locks.wait(now.monotonic_ms, ask, out),
-            Ok(false) => {
-                self.serving.locks.leave(&request.path, &request.label, out);
-                self.grant(now, &ask, out);
-            }
-            Err(refusal) => self.state.tickets.answer(*id, Err(refusal)),
+        if let Some(earlier) = self.serving.locks.take(&ask.request) {
+            earlier.refuse(earlier.request.busy(), out);
         }
+        let result = match self.must_wait(&ask.request) {
+            Ok(false) => self.grant(now, &ask, out),
+            Ok(true) => match self.keep_in_queue(now, &ask, out) {
+                Ok(()) => return self.serving.locks.park(now.monotonic_ms, ask),
+                Err(refusal) => Err(refusal),
+            },
+            Err(refusal) => Err(refusal),
+        };
+        self.state.tickets.answer(ask.id, result);
     }
 
-    /// Gives each free lock to its next waiter, while the open commit group has room.
+    /// Answers the open requests whose turn has come or whose time is up, if the open commit group has room. So a
+    /// grant shares the commit group of the write that has freed the lock.
     pub(super) fn hand_over_locks(&mut self, now: Time, out: &mut Outputs) {
-        if self.serving.locks.is_empty() {
+        if self.serving.locks.is_empty() || self.state.tickets.is_full() {
             return;
         }
         if let Some(refusal) = self.lock_outage() {
             return self.serving.locks.refuse_all(&refusal, out);
         }
-        while !self.state.tickets.is_full() {
-            let head = &self.state.head;
-            let locks = &mut self.serving.locks;
-            let Some(ask) = locks.next_turn(&head.bag, head.revision) else {
-                return;
-            };
-            self.grant(now, &ask, out);
+        // A waiter whose wait has ended must not find its own claim afterwards.
+        if !self.state.checkpoint.is_stopping {
+            self.remove_expired(now, out);
         }
-    }
-
-    /// Removes a waiter from its queue if it gives up. It then sends the write that would release the lock, and that
-    /// write fails its condition.
-    pub(super) fn note_lock_write(&mut self, extras: &[Extra], result: &Answer, out: &mut Outputs) {
-        if result.as_ref().err().map(Refusal::kind) != Some(RefusalKind::PreconditionFailed) {
-            return;
-        }
-        for extra in extras {
-            if let Extra::Locked(holder) = extra
-                && let (Some(lock), Some(label)) = (holder.parent(), holder.last())
-            {
-                self.serving
-                    .locks
-                    .leave(&lock.into_owned(), &label.to_string(), out);
+        let Head { bag, revision, .. } = &self.state.head;
+        for woken in self.serving.locks.wake(now.monotonic_ms, bag, *revision) {
+            match woken {
+                Woken::Holds(ask) => {
+                    let result = self.grant(now, &ask, out);
+                    self.state.tickets.answer(ask.id, result);
+                }
+                Woken::Waits(ask) => self.state.tickets.answer(ask.id, Err(ask.request.busy())),
+                Woken::Cancelled(ask) => {
+                    if claim_left_ms(&self.state.head, &ask.request) > Some(RETURN_MS_MAX) {
+                        // If this write fails, the claim only expires later.
+                        let _ = self.write_claim(now, &ask, RETURN_MS_MAX, out);
+                    }
+                }
             }
         }
     }
 
-    /// Returns the reason why this member cannot grant locks. `None`: this member is the leader, or the store is not
-    /// strong.
-    fn lock_outage(&self) -> Option<Refusal> {
-        (self.role().is_some() && self.lead().is_none()).then(|| Strong::not_leading(&self.state))
-    }
-
-    fn must_wait(&self, ask: &Ask) -> Result<bool, Refusal> {
-        let request = &ask.request;
-        let head = &self.state.head;
-        let holder = request.holder()?;
-        // The other kinds refuse the write, each with its own reason.
-        if !matches!(self.kind, Kind::Owned | Kind::Strong(_)) {
-            return Ok(false);
-        }
-        match head.bag.stored_node(&request.path) {
-            None => Ok(request.wait_ms > 0 && self.serving.locks.is_reserved(ask)),
-            Some(lock) if head.deadlines.get(lock.id()).is_none() => Err(request.occupied()),
-            Some(_) if head.bag.stored_node(&holder).is_some() => Ok(false),
-            Some(_) if request.wait_ms == 0 => Err(request.busy()),
-            Some(_) => Ok(true),
-        }
-    }
-
-    fn grant(&mut self, now: Time, ask: &Ask, out: &mut Outputs) {
-        let writer = self.begin_attribution(ask.principal.clone(), None);
-        let result = self.write_lock(now, ask);
-        self.end_attribution(now, writer);
-        self.resolving().reset_missing(out);
-        self.state.tickets.answer(ask.id, result);
-    }
-
-    /// Acquires a lock, or renews the lock if the caller already holds it but missed the answer. Both cases log a
-    /// record, so a deposed leader cannot answer.
-    fn write_lock(&mut self, now: Time, ask: &Ask) -> Answer {
-        let request = &ask.request;
-        let extras = vec![Extra::Expire {
-            path: request.path.clone(),
-            ttl: Some(request.ttl()),
-        }];
-        let holder = self.state.head.bag.stored_node(&request.holder()?);
-        let token = holder.map(|holder| holder.revision());
+    /// Executes a transaction that the store itself has composed.
+    pub(super) fn execute_own(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        edits: Vec<GuardedEdit>,
+        extras: Vec<Extra>,
+    ) -> Answer {
         let intent = Intent {
             msg_id: MsgId {
                 session: [0; 16],
                 counter: 0,
             },
-            edits: match token {
-                Some(_) => Vec::new(),
-                None => request.edits()?,
-            },
+            edits,
             atomic: true,
             incarnation: None,
             reason: None,
@@ -129,11 +101,174 @@ impl Store {
             emitted: Vec::new(),
             extras,
         };
-        let mut reply = self.execute(now, &ask.caller, &intent, None)?;
+        self.execute(now, caller, &intent, None)
+    }
+
+    /// Returns the reason why this member cannot grant locks. `None`: this member is the leader, or the store is not
+    /// strong.
+    fn lock_outage(&self) -> Option<Refusal> {
+        (self.role().is_some() && self.lead().is_none()).then(|| Strong::not_leading(&self.state))
+    }
+
+    /// Whether another claim holds the lock.
+    fn must_wait(&self, request: &LockRequest) -> Result<bool, Refusal> {
+        let (head, path) = (&self.state.head, &request.path);
+        request.holder()?;
+        // The other kinds refuse the write, each with its own reason.
+        if !matches!(self.kind, Kind::Owned | Kind::Strong(_)) {
+            return Ok(false);
+        }
+        let mut around =
+            (1..path.depth()).filter_map(|depth| head.bag.stored_node(&path.head(depth)));
+        if let Some(outer) = around.find(|bag| holder_of(head, *bag).is_some()) {
+            let message = format!(
+                "{path} cannot be a lock, because it is inside the lock {}",
+                outer.path()
+            );
+            return Err(Refusal::new(RefusalKind::Invalid, message));
+        }
+        match head.bag.stored_node(path) {
+            Some(lock) if let Some(holder) = holder_of(head, lock) => {
+                Ok(holder.label().as_str() != request.label)
+            }
+            Some(lock) if !lock.is_empty() || !is_bare_lock(lock) => Err(request.occupied()),
+            _ => Ok(false),
+        }
+    }
+
+    /// Writes or renews the claim of a waiter. `Ok`: the request is to stay open.
+    fn keep_in_queue(&mut self, now: Time, ask: &Ask, out: &mut Outputs) -> Result<(), Refusal> {
+        let request = &ask.request;
+        if request.wait_ms == 0 {
+            return Err(request.busy());
+        }
+        let head = &self.state.head;
+        self.serving.locks.check_room(&head.bag, request)?;
+        let left_ms = claim_left_ms(head, request);
+        let life_ms = request.ttl_ms.min(ABSENCE_MS_MAX);
+        // A claim ends with its wait. Until then, only some of the requests cost a log record.
+        if request.wait_ms <= life_ms || left_ms < Some(life_ms * 3 / 4) {
+            self.write_claim(now, ask, life_ms.min(request.wait_ms), out)?;
+        }
+        // A new waiter gets an answer at once, so that it knows that it has reached the store.
+        left_ms.map(drop).ok_or_else(|| request.busy())
+    }
+
+    /// Gives the first claim its full TTL. Each grant logs a record, so a deposed leader cannot answer.
+    fn grant(&mut self, now: Time, ask: &Ask, out: &mut Outputs) -> Answer {
+        let mut reply = self.write_claim(now, ask, ask.request.ttl_ms, out)?;
         self.state.tickets.require_sync();
-        if let (Reply::Written(written), Some(token)) = (&mut reply, token) {
-            written.revision.number = token;
+        let claim = self.state.head.bag.stored_node(&ask.request.holder()?);
+        if let (Reply::Written(written), Some(claim)) = (&mut reply, claim) {
+            written.revision.number = claim.revision();
         }
         Ok(reply)
     }
+
+    /// Sets the TTL of a claim, and appends the claim if it is missing.
+    fn write_claim(&mut self, now: Time, ask: &Ask, ttl_ms: u64, out: &mut Outputs) -> Answer {
+        let (head, request) = (&self.state.head, &ask.request);
+        let claim = request.holder()?;
+        let mut edits = Vec::new();
+        if head.bag.stored_node(&claim).is_none() {
+            edits.push(Edit::set(claim.clone(), request.name.as_str()).into());
+        }
+        let lock = head.bag.stored_node(&request.path);
+        let mut extras = lock.map_or_default(|lock| moving_deadline_to_holder(head, lock));
+        extras.push(holding(claim, ttl_ms));
+        let writer = self.begin_attribution(ask.principal.clone(), None);
+        let result = self.execute_own(now, &ask.caller, edits, extras);
+        self.end_attribution(now, writer);
+        self.resolving().reset_missing(out);
+        result
+    }
+}
+
+/// Returns the write that a renewal or a release means. Both name the lock, and have a claim as their precondition, but
+/// they must leave the other claims alone. `None`: the intent is another write.
+pub(super) fn aimed_at_claim(head: &Head, given: &Intent) -> Option<Intent> {
+    let (index, claim) =
+        given
+            .extras
+            .iter()
+            .enumerate()
+            .find_map(|(index, extra)| match extra {
+                Extra::Locked(claim) => Some((index, head.bag.stored_node(claim)?)),
+                _ => None,
+            })?;
+    let lock = claim.parent().filter(|_| is_claim(claim))?;
+    let is_lock = |path: &Path<'_>| {
+        path.query().is_none()
+            && head.bag.stored_node(path).map(|node| node.id()) == Some(lock.id())
+    };
+    let is_renewal =
+        |extra: &Extra| matches!(extra, Extra::Expire { path, ttl: Some(_) } if is_lock(path));
+    let mut intent = match &given.edits[..] {
+        [] => {
+            let renewal = given.extras.iter().position(is_renewal)?;
+            let mut intent = given.clone();
+            if let Extra::Expire { path, .. } = &mut intent.extras[renewal] {
+                *path = claim.path();
+            }
+            intent
+        }
+        [
+            GuardedEdit {
+                edit: Edit::Remove { path },
+                precondition: None,
+            },
+        ] if is_lock(path) => {
+            let mut intent = given.clone();
+            // A waiter may leave too.
+            intent.extras.remove(index);
+            if lock.len() == 1 && is_bare_lock(lock) {
+                return Some(intent);
+            }
+            intent.edits = vec![Edit::Remove { path: claim.path() }.into()];
+            intent
+        }
+        _ => return None,
+    };
+    if claim.index() == 0 && head.deadlines.get(lock.id()).is_some() {
+        intent.extras.insert(0, never_expiring(lock));
+    }
+    Some(intent)
+}
+
+/// Returns the claim that holds a lock. `None`: the bag node is a free lock, or other data.
+pub(super) fn holder_of<'a>(head: &Head, lock: BagNode<'a>) -> Option<BagNode<'a>> {
+    let expires = |node: BagNode<'_>| head.deadlines.get(node.id()).is_some();
+    let first = lock.child_at(0).filter(|first| is_claim(*first))?;
+    (is_session_claim(first) || expires(first) || expires(lock)).then_some(first)
+}
+
+/// A lock that plain writes have made, or a release up to 0.1.3, has its deadline on the bag, where it would also end the
+/// claims of the waiters.
+fn moving_deadline_to_holder(head: &Head, lock: BagNode<'_>) -> Vec<Extra> {
+    let Some((due_ms, deadline)) = head.deadlines.get(lock.id()) else {
+        return Vec::new();
+    };
+    let left_ms = due_ms.saturating_sub(head.deadlines.now.monotonic_ms);
+    let holder = lock
+        .child_at(0)
+        .filter(|first| !is_session_claim(*first) && head.deadlines.get(first.id()).is_none());
+    let moved = holder.map(|holder| holding(holder.path(), left_ms.max(deadline.ttl.ms)));
+    [never_expiring(lock)].into_iter().chain(moved).collect()
+}
+
+/// Returns the remaining TTL of a request's claim. `None`: there is no such claim.
+fn claim_left_ms(head: &Head, request: &LockRequest) -> Option<u64> {
+    let claim = head.bag.stored_node(&request.path)?.child(&request.label)?;
+    let (due_ms, _) = head.deadlines.get(claim.id())?;
+    Some(due_ms.saturating_sub(head.deadlines.now.monotonic_ms))
+}
+
+pub(super) const fn holding(path: Path<'static>, ms: u64) -> Extra {
+    let ttl = Some(Ttl { ms, is_held: true });
+    Extra::Expire { path, ttl }
+}
+
+fn never_expiring(lock: BagNode<'_>) -> Extra {
+    let path = lock.path();
+    Extra::Expire { path, ttl: None }
 }

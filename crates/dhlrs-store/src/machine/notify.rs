@@ -23,13 +23,6 @@ impl Store {
         self.note_durability(now, ticket.durability);
         self.state.tickets.note_released(ticket.number);
         self.state.head.deadlines.note_released(ticket.number);
-        if let Some(strong) = self.kind.strong_mut() {
-            strong.timed_nodes.follow(
-                now,
-                &tree,
-                ticket.batches.iter().flat_map(|batch| &batch.changes.list),
-            );
-        }
         self.serving.searches.follow(
             [&self.state.published.tree, &tree],
             ticket.batches.iter().map(|batch| &*batch.changes),

@@ -113,7 +113,7 @@ impl Store {
                 if !state.takes_more(id, out) => {}
             Request::TimeToLive { path } => state
                 .tickets
-                .answer(id, time_to_live(&state.head, &self.kind, now, &path)),
+                .answer(id, time_to_live(&state.head, now, &path)),
             Request::ExpiringPaths {
                 path,
                 only_held,

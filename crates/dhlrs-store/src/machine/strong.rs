@@ -16,7 +16,6 @@ use crate::kinds::Kind;
 use crate::kinds::image::ImageReader;
 use crate::kinds::native::Native;
 use crate::kinds::strong::read_barrier::Held;
-use crate::kinds::strong::timed_nodes::TimedNodes;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
 use crate::machine::Store;
 use crate::planted::StrongFault;
@@ -385,9 +384,6 @@ impl Store {
             )));
         }
         self.serving.forwards.begin_history(&head);
-        if let Some(strong) = self.kind.strong_mut() {
-            strong.timed_nodes = TimedNodes::of(now, &head.bag);
-        }
         self.state.head = head;
         self.show_overlays_anew(now, out);
         self.begin_history(now, out);

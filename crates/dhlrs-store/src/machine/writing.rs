@@ -8,8 +8,10 @@ use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
+use crate::kinds::strong::map_keys::has_attribute;
 use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
+use crate::machine::locks::aimed_at_claim;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate;
@@ -72,7 +74,6 @@ impl Store {
                 out.extend(warning.map(Output::Warning));
                 self.note_forwarded(caller, intent);
                 let result = self.execute(now, caller, intent, session);
-                self.note_lock_write(&intent.extras, &result, out);
                 self.warn_of_equal_value(intent, &result, out);
                 if requires_sync(intent, &result) {
                     self.state.tickets.require_sync();
@@ -162,6 +163,8 @@ impl Store {
             return Ok((Ordered::default(), Decided::Ops(Vec::new())));
         }
         let intent = rest.as_ref().unwrap_or(intent);
+        let aimed = aimed_at_claim(&self.state.head, intent);
+        let intent = aimed.as_ref().unwrap_or(intent);
         self.guards().check(intent)?;
         self.with_kind(|kind, cx| match kind {
             Kind::Replicated(own) => own.check_caught_up(&mut cx.replica(), intent),
@@ -181,7 +184,10 @@ impl Store {
         intent: &'a Intent,
     ) -> Result<Planned<'a>, Refusal> {
         let head = &self.state.head;
-        let has_ttl = |id| head.deadlines.get(id).is_some();
+        // No document clears a deadline that an attribute has set.
+        let is_strong = self.kind.strong().is_some();
+        let has_ttl =
+            |id| head.deadlines.get(id).is_some() && !(is_strong && has_attribute(&head.bag, id));
         let is_drafted = |item: &dhlrs_path::Path<'_>| {
             let mut changed = self
                 .draft_events()

@@ -1,123 +1,162 @@
-//! The queues of all locks of a store. They only order the waiters; the tree records the holder of a lock.
-
-mod queue;
+//! The open requests of the waiters for locks. The tree has the order of the waiters.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use dhlrs_bag::Tree;
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::access::Principal;
+use dhlrs_wire::{LockRequest, Refusal, RefusalKind};
 
-pub(crate) use self::queue::Ask;
-use self::queue::Queue;
-use crate::port::Outputs;
-use crate::request::RequestId;
+use crate::port::{Output, Outputs};
+use crate::request::{Caller, RequestId};
 
-/// The maximum number of locks with waiters per store. Every turn that changes the store looks up all of these locks.
+/// The maximum number of locks with open requests per store. Every turn that changes the store looks up all of these locks.
 const LOCK_QUEUES_MAX: usize = 1_024;
-/// The maximum number of waiters in all lock queues of a store.
+/// The maximum number of open requests per store, and of waiters for one lock.
 const LOCK_WAITERS_MAX: usize = 4_096;
-/// Timers are rounded up to a multiple of this interval, so that one pass over the queues handles many timers.
+/// Timers are rounded up to a multiple of this interval, so that one pass over the requests handles many timers.
 const TIMER_MS: u64 = 50;
 
-#[derive(Debug, Default)]
-pub(crate) struct LockQueues {
-    by_path: BTreeMap<Path<'static>, Queue>,
-    /// The revision at which no lock could be granted to a waiter. `None`: a queue has changed since then.
-    settled_at: Option<u64>,
-    /// Monotonic time in ms before which no timer of a queue is due. `None`: there is no timer.
+/// A request for a lock that has no answer yet.
+#[derive(Debug)]
+pub(crate) struct Ask {
+    pub(crate) id: RequestId,
+    pub(crate) caller: Caller,
+    pub(crate) principal: Option<Arc<Principal>>,
+    pub(crate) request: Box<LockRequest>,
+}
+
+impl Ask {
+    pub(crate) fn refuse(&self, refusal: Refusal, out: &mut Outputs) {
+        let (id, result) = (self.id, Err(refusal));
+        out.push(Output::Answer { id, result });
+    }
+}
+
+/// A request that is no longer open, and the reason.
+#[derive(Debug)]
+pub(crate) enum Woken {
+    /// Its claim is the first.
+    Holds(Ask),
+    /// Its time is up, or the lock was removed.
+    Waits(Ask),
+    Cancelled(Ask),
+}
+
+#[derive(Debug)]
+struct Parked {
+    ask: Ask,
+    /// Monotonic time in ms at which the request gets an answer. `None`: it was cancelled.
     due_ms: Option<u64>,
 }
 
-impl LockQueues {
+#[derive(Debug, Default)]
+pub(crate) struct LockWaiters {
+    /// The requests for each lock, by the labels of their claims. Invariant: each lock has a request.
+    by_lock: BTreeMap<Path<'static>, BTreeMap<String, Parked>>,
+    /// The revision at which no request had its turn.
+    settled_at: Option<u64>,
+    /// Monotonic time in ms before which no request is due. `None`: there is no request.
+    due_ms: Option<u64>,
+}
+
+impl LockWaiters {
     pub(crate) fn is_empty(&self) -> bool {
-        self.by_path.is_empty()
+        self.by_lock.is_empty()
     }
 
-    pub(crate) fn waiters(&self) -> usize {
-        self.by_path.values().map(Queue::present).sum()
+    pub(crate) fn len(&self) -> usize {
+        self.by_lock.values().map(BTreeMap::len).sum()
     }
 
-    /// Whether a free lock is reserved for a waiter other than the sender of `ask`.
-    pub(crate) fn is_reserved(&self, ask: &Ask) -> bool {
-        let queue = self.by_path.get(&ask.request.path);
-        queue.is_some_and(|queue| queue.has_others_before(&ask.request.label))
-    }
-
-    /// Enqueues a new waiter, or parks the request of a waiter that is already queued.
-    pub(crate) fn wait(&mut self, now_ms: u64, ask: Ask, out: &mut Outputs) {
-        let known = self.by_path.get_mut(&ask.request.path);
-        let due_ms = match known.and_then(|queue| queue.waiter_mut(&ask.request.label)) {
-            Some(waiter) => waiter.hold(now_ms, ask, out),
-            None => match self.with_room(&ask.request.path) {
-                Ok(queue) => queue.push_waiter(now_ms, &ask, out),
-                Err(refusal) => return ask.refuse(refusal, out),
-            },
-        };
-        self.due_ms = self.due_ms.into_iter().chain([due_ms]).min();
-    }
-
-    /// Removes the waiter with this label from the queue.
-    pub(crate) fn leave(&mut self, path: &Path<'static>, label: &str, out: &mut Outputs) {
-        if let Some(queue) = self.by_path.get_mut(path) {
-            queue.remove_waiter(label, out);
-            self.settled_at = None;
-        }
-    }
-
-    /// Cancels a waiting request. Costs `O(waiters)`.
-    pub(crate) fn cancel(&mut self, id: RequestId) {
-        for queue in self.by_path.values_mut() {
-            queue.cancel(id);
-        }
-    }
-
-    /// Refuses all waiting requests, and removes all queues.
-    pub(crate) fn refuse_all(&mut self, refusal: &Refusal, out: &mut Outputs) {
-        let queues = std::mem::take(self).by_path.into_values();
-        for ask in queues.flat_map(Queue::into_asks) {
-            ask.refuse(refusal.clone(), out);
-        }
-    }
-
-    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
-        self.due_ms.map(|ms| ms.next_multiple_of(TIMER_MS))
-    }
-
-    pub(crate) fn tick(&mut self, now_ms: u64, out: &mut Outputs) {
-        if self.next_wake_ms().is_some_and(|ms| ms <= now_ms) {
-            let queues = self.by_path.values_mut();
-            self.due_ms = queues.filter_map(|queue| queue.tick(now_ms, out)).min();
-            self.settled_at = None;
-        }
-    }
-
-    /// Removes and returns a request that is next in line for a free lock. Costs `O(queues)` after a change.
-    pub(crate) fn next_turn(&mut self, tree: &Tree, revision: u64) -> Option<Ask> {
-        if self.settled_at == Some(revision) {
-            return None;
-        }
-        for (path, queue) in &mut self.by_path {
-            if tree.stored_node(path).is_none()
-                && let Some(ask) = queue.next_turn()
-            {
-                return Some(ask);
-            }
-        }
-        self.by_path.retain(|_, queue| !queue.is_empty());
-        self.settled_at = Some(revision);
-        None
-    }
-
-    fn with_room(&mut self, path: &Path<'static>) -> Result<&mut Queue, Refusal> {
-        if self.by_path.values().map(Queue::len).sum::<usize>() >= LOCK_WAITERS_MAX
-            || self.by_path.len() >= LOCK_QUEUES_MAX && !self.by_path.contains_key(path)
+    pub(crate) fn check_room(&self, tree: &Tree, request: &LockRequest) -> Result<(), Refusal> {
+        let is_queue_full = tree.stored_node(&request.path).is_some_and(|lock| {
+            lock.len() > LOCK_WAITERS_MAX as u64 && lock.child(&request.label).is_none()
+        });
+        if is_queue_full
+            || self.len() >= LOCK_WAITERS_MAX
+            || self.by_lock.len() >= LOCK_QUEUES_MAX && !self.by_lock.contains_key(&request.path)
         {
             let message = format!(
                 "too many waiters: a store queues at most {LOCK_WAITERS_MAX} waiters, for at most {LOCK_QUEUES_MAX} locks"
             );
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        Ok(self.by_path.entry(path.clone()).or_default())
+        Ok(())
+    }
+
+    pub(crate) fn park(&mut self, now_ms: u64, ask: Ask) {
+        let request = &ask.request;
+        // A holder measures its TTL from the time of its request, so the grant must arrive before the first renewal is
+        // due.
+        let hold_ms = LockRequest::HOLD_MS_MAX.min(request.ttl_ms / 5);
+        let due_ms = Some((now_ms + hold_ms.min(request.wait_ms)).next_multiple_of(TIMER_MS));
+        self.due_ms = self.due_ms.into_iter().chain(due_ms).min();
+        let requests = self.by_lock.entry(request.path.clone()).or_default();
+        requests.insert(request.label.clone(), Parked { ask, due_ms });
+    }
+
+    /// Removes the open request of the same claim.
+    pub(crate) fn take(&mut self, request: &LockRequest) -> Option<Ask> {
+        let requests = self.by_lock.get_mut(&request.path)?;
+        let parked = requests.remove(&request.label)?;
+        if requests.is_empty() {
+            self.by_lock.remove(&request.path);
+        }
+        parked.due_ms.map(|_| parked.ask)
+    }
+
+    /// Costs `O(requests)`.
+    pub(crate) fn cancel(&mut self, id: RequestId) {
+        let mut all = self.by_lock.values_mut().flat_map(BTreeMap::values_mut);
+        if let Some(parked) = all.find(|parked| parked.ask.id == id) {
+            (parked.due_ms, self.due_ms) = (None, Some(0));
+        }
+    }
+
+    pub(crate) fn refuse_all(&mut self, refusal: &Refusal, out: &mut Outputs) {
+        let locks = std::mem::take(self).by_lock.into_values();
+        for parked in locks.flat_map(BTreeMap::into_values) {
+            parked.ask.refuse(refusal.clone(), out);
+        }
+    }
+
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+        self.due_ms.filter(|_| !self.is_empty())
+    }
+
+    /// Removes and returns the requests whose wait is over. Costs `O(locks)` after a change, and `O(requests)` for a timer.
+    pub(crate) fn wake(&mut self, now_ms: u64, tree: &Tree, revision: u64) -> Vec<Woken> {
+        let has_due = self.due_ms.is_some_and(|due_ms| due_ms <= now_ms);
+        let mut woken = Vec::new();
+        if self.settled_at.replace(revision) == Some(revision) && !has_due {
+            return woken;
+        }
+        let mut wake = |parked: Parked, reason: fn(Ask) -> Woken| {
+            woken.push(match parked.due_ms {
+                Some(_) => reason(parked.ask),
+                None => Woken::Cancelled(parked.ask),
+            });
+        };
+        self.by_lock.retain(|lock, requests| {
+            let first = tree.stored_node(lock).and_then(|lock| lock.child_at(0));
+            if let Some(holder) = first.and_then(|first| requests.remove(first.label().as_str())) {
+                wake(holder, Woken::Holds);
+            }
+            if has_due || first.is_none() {
+                let is_over =
+                    |_: &_, own: &mut Parked| first.is_none() || own.due_ms <= Some(now_ms);
+                for (_, waiter) in requests.extract_if(.., is_over) {
+                    wake(waiter, Woken::Waits);
+                }
+            }
+            !requests.is_empty()
+        });
+        if has_due {
+            let all = self.by_lock.values().flat_map(BTreeMap::values);
+            self.due_ms = all.filter_map(|parked| parked.due_ms).min();
+        }
+        woken
     }
 }

@@ -5,7 +5,7 @@
 //! stored wall-clock time (its *date*) is used at the next start, and is corrected when it no longer matches the
 //! monotonic time.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound::{self, Excluded, Unbounded};
 
 use dhlrs_bag::{NodeId, Tree};
@@ -62,6 +62,8 @@ pub(crate) struct Deadlines {
     pub(crate) unreported_jump_ms: Option<i64>,
     /// The position at which the check of the stored expiry times continues. `None`: no check is under way.
     unchecked: Option<Bound<NodeId>>,
+    /// The [adopted](Self::adopt) deadlines that the check has yet to log.
+    unlogged: BTreeSet<NodeId>,
     /// Whether the store has ever had a deadline.
     pub(crate) was_used: bool,
     /// The time at which this process began to validate writes.
@@ -139,6 +141,12 @@ impl Deadlines {
         self.put(id, deadline.map(|deadline| self.entry_of(deadline)), ticket);
     }
 
+    /// Sets a deadline that the log lacks. The check of the stored expiry times logs it.
+    pub(crate) fn adopt(&mut self, id: NodeId, deadline: Deadline) {
+        self.set(id, Some(deadline), 0);
+        self.unlogged.insert(id);
+    }
+
     /// Converts the deadlines of an installed image as `former` would. Deadlines that `former` also has keep their
     /// monotonic time.
     pub(crate) fn continue_from(&mut self, former: &Self) {
@@ -196,11 +204,12 @@ impl Deadlines {
         let checked = Vec::from_iter(self.schedule.entries_from(self.unchecked?).take(count));
         self.unchecked = checked.get(count - 1).map(|(id, _)| Excluded(*id));
         let corrections = checked.into_iter().filter_map(|(id, (due_ms, deadline))| {
+            let is_unlogged = self.unlogged.remove(&id);
             let left_ms = due_ms.checked_sub(self.now.monotonic_ms)?;
             let wall_ms = self.now.plus_ms(left_ms).wall_ms;
             let is_wrong =
                 wall_ms.abs_diff(deadline.wall_ms) > DATE_ERROR_MS_MAX && !deadline.is_guessed;
-            (is_wrong && (wall_ms > deadline.wall_ms || !only_to_later)).then_some((
+            (is_unlogged || is_wrong && (wall_ms > deadline.wall_ms || !only_to_later)).then_some((
                 id,
                 Some(Deadline {
                     wall_ms,
@@ -214,26 +223,30 @@ impl Deadlines {
         Some(header.into_iter().chain(corrections).collect())
     }
 
-    /// Removes and returns up to `count` due entries, whose bag nodes will be removed in commit group `ticket`.
-    pub(crate) fn take_due(&mut self, count: usize, ticket: u64) -> Vec<NodeId> {
+    /// Removes and returns up to `count` due entries, whose bag nodes will be removed in commit group `ticket`. A held
+    /// entry gets the grace period if `has_grace`.
+    pub(crate) fn take_due(
+        &mut self,
+        count: usize,
+        ticket: u64,
+        has_grace: impl Fn(NodeId) -> bool,
+    ) -> Vec<(NodeId, Deadline)> {
         let (now_ms, since_ms) = (self.now.monotonic_ms, self.judges_since.monotonic_ms);
-        let mut due: Vec<NodeId> = self.schedule.due(now_ms).take(count).collect();
-        due.retain(|id| match self.get(*id) {
-            Some((due_ms, deadline))
-                if deadline.ttl.is_held
-                    && now_ms < since_ms + GRACE_MS
-                    && due_ms <= since_ms.saturating_add(deadline.ttl.ms) =>
+        let ids = Vec::from_iter(self.schedule.due(now_ms).take(count));
+        let due = ids.into_iter().filter_map(|id| {
+            let (due_ms, deadline) = self.get(id)?;
+            if deadline.ttl.is_held
+                && now_ms < since_ms + GRACE_MS
+                && due_ms <= since_ms.saturating_add(deadline.ttl.ms)
+                && has_grace(id)
             {
-                self.schedule
-                    .set(*id, Some((since_ms + GRACE_MS, deadline)));
-                false
+                self.schedule.set(id, Some((since_ms + GRACE_MS, deadline)));
+                return None;
             }
-            _ => {
-                self.set(*id, None, ticket);
-                true
-            }
+            self.set(id, None, ticket);
+            Some((id, deadline))
         });
-        due
+        due.collect()
     }
 
     /// Whether [`take_due`](Self::take_due) has yet to take an entry that was due at this time.

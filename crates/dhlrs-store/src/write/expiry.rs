@@ -112,6 +112,7 @@ impl<'a> Expiring<'a> {
                 self.present
                     .get(bag.id())
                     .is_some_and(|(_, deadline)| deadline.ttl.is_held)
+                    && !self.record.contains(&(bag.id(), None))
             };
             if ttl.is_some_and(|ttl| ttl.is_held)
                 && let Some(bag) = node.ancestors().find(is_held)

@@ -52,6 +52,11 @@ impl Guards<'_> {
                     "the lock is not held any more, or belongs to another store: `{holder}` is missing"
                 )))
             }
+            Extra::Locked(holder)
+                if self.state.head.bag.stored_node(holder).is_some_and(|claim| claim.index() > 0) =>
+            {
+                Err(failed(format!("the lock is not held yet: `{holder}` waits for it")))
+            }
             Extra::Confirm
             | Extra::Literal
             | Extra::Untyped

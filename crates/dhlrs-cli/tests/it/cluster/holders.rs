@@ -1,4 +1,4 @@
-//! Holders in four languages count under one lock, while members freeze, die and have clocks two hours apart.
+//! Holders in four languages, and a `dlock`, count under one lock, while members freeze, die and have clocks two hours apart.
 //!
 //! Files in the working directory steer them. Each takes turns until `stop` exists, and adds `NAME COUNT TOKEN` to `turns`.
 //! While `NAME.stay` exists, it keeps the lock and makes `NAME.stays`.
@@ -11,15 +11,17 @@ use std::time::Duration;
 use std::{env, thread};
 
 use dhlrs::Node;
+use dhlrs::bag::{Edit, Value};
+use dhlrs::cluster::{Cluster, ClusterConfig};
 use dhlrs_process_testkit::{ChildProcess, PATIENCE, poll, repetitions};
 
 use super::member::{Member, Site};
 
 /// Long enough for an election on a busy machine. Above 37, the link timeout of 30 s would hide a broken failover.
 const TTL_S: u64 = 24;
-const NAMES: [&str; 4] = ["shell", "rust", "python", "js"];
+const NAMES: [&str; 5] = ["dlock", "shell", "rust", "python", "js"];
 const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients");
-/// Makes a run of the test the holder in Rust.
+/// Makes a run of the test the holder with this name.
 const IS_HOLDER: &str = "DHLRS_TEST_HOLDER";
 const SHELL_TURN: &str = r#"set -e
 count=$(dhlrs get shop/any/shop/count --timeout 60s)
@@ -30,8 +32,10 @@ echo "shell $((count + 1)) $DHLRS_LOCK_TOKEN" >>turns"#;
 #[test]
 #[ignore = "`cargo xtask test --only holders` gives it Python and libfaketime"]
 fn the_count_is_exact_and_no_holder_loses_the_lock() {
-    if env::var_os(IS_HOLDER).is_some() {
-        return hold_in_rust();
+    match env::var(IS_HOLDER).as_deref() {
+        Ok("rust") => return hold_in_rust(),
+        Ok(_) => return hold_a_dlock(),
+        Err(_) => {}
     }
     let shop = Shop {
         site: Site::new(),
@@ -46,7 +50,7 @@ fn the_count_is_exact_and_no_holder_loses_the_lock() {
     for round in 0..repetitions(4, 24) {
         shop.await_a_turn_of_each(&mut holders);
         // In two rounds out of three, one holder keeps the lock for longer than its TTL.
-        let name = NAMES[round % 4];
+        let name = NAMES[round % NAMES.len()];
         let stay = (round % 3 != 1).then(|| world.file(&format!("{name}.stay"), ""));
         let stays = world.path(&format!("{name}.stays"));
         poll(PATIENCE, || {
@@ -117,9 +121,13 @@ impl Shop {
         let shell = world.shell(&format!(
             "until [ -e stop ]; do dhlrs lock shop/any/shop/locks.till --ttl {TTL_S}s --timeout 60s -- sh turn.sh || exit; done"
         ));
-        let mut rust = world.program(env::current_exe().unwrap().to_str().unwrap());
-        rust.args(["cluster::holders::", "--ignored", "--nocapture"])
-            .env(IS_HOLDER, "1");
+        let [dlock, rust] = ["dlock", "rust"].map(|name| {
+            let mut test = world.program(env::current_exe().unwrap().to_str().unwrap());
+            test.args(["cluster::holders::", "--ignored", "--nocapture"])
+                .env(IS_HOLDER, name)
+                .env("DHLRS_PEERS", self.site.peers().join(","));
+            test
+        });
         let urls = self
             .http_ports
             .map(|port| format!("http://127.0.0.1:{port}"));
@@ -144,7 +152,7 @@ impl Shop {
                 .stderr(File::create(world.path(name)).unwrap());
             (name, ChildProcess::spawn_group(&mut command).unwrap())
         };
-        let holders = NAMES.into_iter().zip([shell, rust, python, js]);
+        let holders = NAMES.into_iter().zip([dlock, shell, rust, python, js]);
         holders.map(spawn).collect()
     }
 
@@ -195,6 +203,36 @@ impl Shop {
     }
 }
 
+/// Joins the cluster as a fourth member.
+#[tokio::main(flavor = "current_thread")]
+async fn hold_a_dlock() {
+    let config = ClusterConfig::new("shop")
+        .never_vote()
+        .data("own")
+        .session_timeout(Duration::from_secs(TTL_S));
+    let cluster = Cluster::new(config).await.unwrap();
+    let (shop, till) = (cluster.store(), cluster.dlock("till").await.unwrap());
+    let mut turns = File::options().append(true).open("turns").unwrap();
+    while !Path::new("stop").exists() {
+        let guard = till.lock().await.unwrap();
+        let read = shop.get("count").timeout(PATIENCE).await.unwrap().unwrap();
+        let Some(Value::Int(count)) = read.row.value else {
+            panic!("{read:?}");
+        };
+        while Path::new("dlock.stay").exists() {
+            fs::write("dlock.stays", "").unwrap();
+            let lost = tokio::time::timeout(Duration::from_millis(100), guard.lost()).await;
+            assert!(lost.is_err());
+        }
+        let set = Edit::set("count".parse().unwrap(), count + 1);
+        let write = shop.transaction(vec![guard.fence(), set.into()]);
+        write.timeout(PATIENCE).await.unwrap();
+        let line = format!("dlock {} {}\n", count + 1, guard.token());
+        turns.write_all(line.as_bytes()).unwrap();
+    }
+    cluster.close().await;
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn hold_in_rust() {
     let via = env::var("DHLRS_URL").unwrap();
@@ -216,7 +254,7 @@ async fn hold_in_rust() {
             .await
             .unwrap();
         let read = shop.get("count").timeout(PATIENCE).await.unwrap().unwrap();
-        let Some(dhlrs::bag::Value::Int(count)) = read.row.value else {
+        let Some(Value::Int(count)) = read.row.value else {
             panic!("{read:?}");
         };
         while Path::new("rust.stay").exists() {

@@ -1,6 +1,6 @@
 //! Expiry at two members of a cluster whose clocks differ.
 
-use dhlrs_bag::{GuardedEdit, Timestamp, Value};
+use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_store::{Output, Store, StrongInput, StrongOutput};
 use dhlrs_wire::{ClusterReport, Extra, MemberReport, PartPhase, Reply, Request, Ttl};
 
@@ -221,35 +221,115 @@ fn a_removal_of_a_key_that_was_taken_back_is_made_again() {
     pair.leader.pass_ms(5_000);
     pair.swap();
     pair.swap();
-    pair.expires_in("maps.m.k", 1_000);
-}
-
-#[test]
-fn a_session_gets_its_timeout_from_each_renewal_and_each_new_leader() {
-    let session = "sessions.00000000000000a7";
-    let renewal = |at: &str, count: i64| {
-        vec![
-            set(&format!("{at}?member"), "1f"),
-            set(&format!("{at}?timeout_ms"), 4_000),
-            set(&format!("{at}?renewed"), count),
-        ]
-    };
-    let mut pair = Pair::new(DATE_MS - HOUR_MS);
-    pair.propose(renewal("sessions.of-a-user", 0), Vec::new());
-    pair.propose(renewal(session, 0), Vec::new());
     pair.commit();
-    pair.propose(renewal(session, 1), Vec::new());
-    pair.pass_ms(4_000);
-    pair.pass_ms(3_999);
-    pair.swap();
-    pair.expires_in(session, 4_000);
     assert!(
         pair.leader
             .store
             .published()
-            .node(&path("sessions.of-a-user"))
+            .node(&path("maps.m.k"))
+            .is_none()
+    );
+}
+
+#[test]
+fn the_attribute_of_a_key_sets_a_deadline_that_only_its_removal_clears() {
+    let mut pair = Pair::new(DATE_MS - HOUR_MS);
+    pair.propose(key_until(DATE_MS - HOUR_MS + 5_000), Vec::new());
+    pair.propose(vec![set("maps.m.k", 2)], Vec::new());
+    pair.commit();
+    pair.pass_ms(1_000);
+    pair.swap();
+    pair.expires_in("maps.m.k", 4_000);
+
+    let mut pair = Pair::new(DATE_MS);
+    pair.propose(key_until(DATE_MS + 5_000), Vec::new());
+    let path_of_attribute = path("maps.m.k?expires");
+    pair.propose(
+        vec![
+            Edit::Remove {
+                path: path_of_attribute,
+            }
+            .into(),
+        ],
+        Vec::new(),
+    );
+    pair.pass_ms(HOUR_MS);
+    assert!(
+        pair.leader
+            .store
+            .published()
+            .node(&path("maps.m.k"))
             .is_some()
     );
+}
+
+#[test]
+fn a_new_leader_logs_the_deadlines_of_keys_that_have_only_the_attribute() {
+    // An owned store logs the attribute as plain data, as a cluster of 0.1.3 did.
+    let mut old = Bench::logged();
+    old.write(key_until(DATE_MS + 90_000)).unwrap();
+    let mut pair = Pair::new(DATE_MS);
+    pair.leader = member(DATE_MS);
+    pair.follower = member(DATE_MS);
+    let framed = |record: &Vec<u8>| [&(record.len() as u32).to_le_bytes()[..], record].concat();
+    let records = Vec::from_iter(old.disk.iter().flat_map(framed));
+    for member in [&mut pair.leader, &mut pair.follower] {
+        apply(member, &records);
+    }
+    tell(&mut pair.leader, StrongInput::Leads { lead: 1 });
+    pair.pass_ms(0);
+    let path = path("maps.m.k");
+    let id = pair
+        .follower
+        .request_of(remote(), Request::TimeToLive { path });
+    tell(&mut pair.follower, StrongInput::Confirmed { number: 1 });
+    assert_eq!(
+        pair.follower.answer(id),
+        Some(Ok(Reply::TimeToLive(Some(90_000))))
+    );
+    pair.expires_in("maps.m.k", 90_000);
+}
+
+#[test]
+fn the_first_new_leader_moves_the_sessions_of_a_release_and_nothing_else() {
+    let session = |at: &str| {
+        vec![
+            set(&format!("{at}?member"), "1f"),
+            set(&format!("{at}?timeout_ms"), 4_000),
+        ]
+    };
+    for has_user in [false, true] {
+        let mut pair = Pair::new(DATE_MS - HOUR_MS);
+        pair.propose(session("sessions.00000000000000a7"), Vec::new());
+        pair.propose(session("sessions.00000000000000b8"), Vec::new());
+        if has_user {
+            pair.propose(session("sessions.of-a-user"), Vec::new());
+        }
+        pair.pass_ms(HOUR_MS);
+        pair.swap();
+        pair.commit();
+        pair.expires_in("_dhlrs.sessions.00000000000000b8", 4_000);
+        let left = pair.leader.store.published().node(&path("sessions"));
+        assert_eq!(left.map(|bag| bag.len()), has_user.then_some(1));
+    }
+}
+
+#[test]
+fn a_session_gets_no_grace_period_from_a_new_leader() {
+    let session = "_dhlrs.sessions.00000000000000a7";
+    let held = Extra::Expire {
+        path: path(session),
+        ttl: Some(Ttl {
+            ms: 4_000,
+            is_held: true,
+        }),
+    };
+    let mut pair = Pair::new(DATE_MS - HOUR_MS);
+    pair.propose(vec![set(session, 1)], vec![held]);
+    pair.commit();
+    pair.pass_ms(1_000);
+    pair.swap();
+    pair.expires_in(session, 3_000);
 }
 
 #[test]
