@@ -1,5 +1,7 @@
 //! Data that released versions have written opens whole.
 
+mod primitives;
+
 use std::{
     fs,
     os::unix::fs::PermissionsExt,
