@@ -54,6 +54,12 @@ pub enum ErrorKind {
     /// The bag node cannot be converted to the requested type, or a value cannot be represented as a tree. For serde
     /// types, the source is a [`TypedError`].
     WrongType,
+    /// A batch has skipped bag nodes, and **has applied its other edits**. The source is the error of the first skipped
+    /// edit.
+    Skipped {
+        /// The number of skipped bag nodes.
+        nodes: u64,
+    },
 }
 
 impl ErrorKind {
@@ -71,6 +77,7 @@ impl ErrorKind {
             Self::BadEvent => "bad_event",
             Self::Io => "io",
             Self::WrongType => "wrong_type",
+            Self::Skipped { .. } => "skipped",
         }
     }
 }
@@ -106,6 +113,21 @@ impl Error {
     pub(crate) fn unexpected() -> Self {
         let message = "the store's answer does not match the request";
         Self::new(ErrorKind::Unexpected, message)
+    }
+
+    /// The error of a batch that has skipped bag nodes. `first` is `None` if the store no longer has the reasons.
+    pub(crate) fn skipped(nodes: u64, first: Option<&Refusal>) -> Self {
+        let plural = if nodes == 1 { "" } else { "s" };
+        let reason = first.map_or_else(String::new, |first| {
+            format!("; the first: {}", first.message())
+        });
+        let message = format!(
+            "the batch has skipped {nodes} bag node{plural}, and applied its other edits{reason}"
+        );
+        Self {
+            source: first.map(|first| Arc::new(Self::from(first.clone())) as Cause),
+            ..Self::new(ErrorKind::Skipped { nodes }, message)
+        }
     }
 
     pub(crate) fn with_unknown_outcome(mut self) -> Self {
@@ -251,7 +273,10 @@ impl fmt::Display for Error {
 impl StdError for Error {
     fn source(&self) -> Option<&(dyn StdError + 'static)> {
         // These kinds promise the type of their source.
-        if matches!(self.kind, ErrorKind::Define | ErrorKind::WrongType) {
+        if matches!(
+            self.kind,
+            ErrorKind::Define | ErrorKind::WrongType | ErrorKind::Skipped { .. }
+        ) {
             return self.get_ref();
         }
         unrepeated(&self.message, self.get_ref())

@@ -94,7 +94,7 @@ async fn a_client_that_applies_the_events_has_the_values_of_the_tree() {
         let mut changes = 0;
         for turn in 0..600 {
             let edits: Vec<_> = (0..=random.0.roll(3)).map(|_| random.edit()).collect();
-            handle.batch(edits.clone()).await.unwrap();
+            handle.batch(edits.clone()).outcome().await.unwrap();
             // Every stream gets an event of this write, so each can be compared after it.
             let last = handle
                 .set("a.a.turn", turn)

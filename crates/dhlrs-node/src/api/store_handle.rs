@@ -236,7 +236,8 @@ impl StoreHandle {
         WriteBuilder::new(self.clone(), Ok(edits), true)
     }
 
-    /// Applies several edits without atomicity. Refused edits are skipped, and counted in the answer.
+    /// Applies several edits without atomicity. Refused edits are skipped, the others are applied, and the call then fails
+    /// with [`Skipped`](crate::ErrorKind::Skipped). To accept skipped edits, await [`outcome`](WriteBuilder::outcome).
     pub fn batch(&self, edits: Vec<GuardedEdit>) -> WriteBuilder {
         WriteBuilder::new(self.clone(), Ok(edits), false)
     }

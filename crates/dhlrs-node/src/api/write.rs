@@ -92,7 +92,8 @@ macro_rules! write_builder {
                 self
             }
 
-            /// Sends the write like a plain `await`, but does not log the notes of its outcome.
+            /// Sends the write like a plain `await`, but leaves its outcome to the caller: it logs no notes, and a batch
+            /// does not fail for the edits that it has skipped.
             ///
             /// # Errors
             ///
@@ -111,6 +112,9 @@ macro_rules! write_builder {
                 Box::pin(async move {
                     let outcome = self.write().await?;
                     shared.notes.log(&outcome.notes);
+                    if outcome.skipped > 0 {
+                        return Err(Error::skipped(outcome.skipped, outcome.refusals.first()));
+                    }
                     Ok(outcome)
                 })
             }

@@ -71,8 +71,15 @@ async fn works_everywhere(store: &StoreHandle) {
         "{refused}"
     );
     assert_eq!(value(store, "t.x").await, None);
-    assert_eq!(store.batch(edits).await.unwrap().skipped, 1);
+    let skipped = store.batch(edits.clone()).await.unwrap_err();
+    assert_eq!(skipped.kind(), dhlrs_node::ErrorKind::Skipped { nodes: 1 });
+    let first = skipped
+        .get_ref()
+        .unwrap()
+        .downcast_ref::<dhlrs_node::Error>();
+    assert_eq!(first.unwrap().refusal(), Some(RefusalKind::ThroughScalar));
     assert_eq!(value(store, "t.x").await, Some(1.into()));
+    assert_eq!(store.batch(edits).outcome().await.unwrap().skipped, 1);
 }
 
 #[tokio::test]

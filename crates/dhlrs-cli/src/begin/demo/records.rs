@@ -191,6 +191,7 @@ async fn write(
     let written = store
         .batch(vec![GuardedEdit::from(edit)])
         .timeout(PATIENCE)
+        .outcome()
         .await?;
     match written.refusals.first() {
         None => Ok(written.revision),
