@@ -60,13 +60,18 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
     let methods = functions.collect::<Result<Vec<_>, _>>()?;
     let (name, proxy) = (last.ident.to_string(), format_ident!("{}Proxy", last.ident));
     let stored_name = stored_name.unwrap_or_else(|| name.clone());
+    let is_named = |method: &Method| {
+        let (conditions, text) = (&method.conditions, method.name.to_string());
+        quote!(#(#conditions)* #text => true,)
+    };
     let reads = methods
         .iter()
         .filter(|method| method.is_read_only)
-        .map(|method| {
-            let (conditions, text) = (&method.conditions, method.name.to_string());
-            quote!(#(#conditions)* #text => true,)
-        });
+        .map(is_named);
+    let changes = methods
+        .iter()
+        .filter(|method| method.is_changing)
+        .map(is_named);
     let docs = format!("Calls the methods of a `{name}` at its host.");
     let calls = methods.iter().map(|method| call(method, &cluster));
     let json = Ident::new("json", Span::mixed_site());
@@ -108,6 +113,13 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
             fn is_read_only(method: &str) -> bool {
                 match method {
                     #(#reads)*
+                    _ => false,
+                }
+            }
+
+            fn is_changing(method: &str) -> bool {
+                match method {
+                    #(#changes)*
                     _ => false,
                 }
             }

@@ -13,6 +13,8 @@ pub(crate) struct Method {
     pub(crate) conditions: Vec<Attribute>,
     pub(crate) is_async: bool,
     pub(crate) is_read_only: bool,
+    /// Whether it takes `&mut self`.
+    pub(crate) is_changing: bool,
     /// The type of its context. `None`: it takes none.
     pub(crate) context: Option<TokenStream>,
     pub(crate) names: Vec<Ident>,
@@ -120,6 +122,7 @@ impl Method {
             conditions: named("cfg"),
             is_async: signature.asyncness.is_some(),
             is_read_only: marker.is_some(),
+            is_changing: can_change(receiver),
             context,
             names,
             types,

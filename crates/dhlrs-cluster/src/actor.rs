@@ -56,6 +56,11 @@ pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
     #[doc(hidden)]
     fn dispatch<'a>(&'a mut self, method: &str, arguments: &'a str) -> Option<Dispatched<'a>>;
 
+    /// Whether a method takes `&mut self`.
+    #[doc(hidden)]
+    #[must_use]
+    fn is_changing(method: &str) -> bool;
+
     /// Whether a method is marked `#[read_only]`.
     #[doc(hidden)]
     #[must_use]

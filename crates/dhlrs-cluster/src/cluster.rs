@@ -228,10 +228,13 @@ impl Cluster {
     ///
     /// [`Config`](crate::ClusterErrorKind::Config) if a [sharded map](Self::sharded_map) of this name has keys in
     /// shards other than the first; [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
-    pub async fn dhashmap<K, V>(&self, name: &str) -> Result<DHashMap<K, V>, ClusterError> {
+    pub async fn dhashmap<K: Serialize + DeserializeOwned, V>(
+        &self,
+        name: &str,
+    ) -> Result<DHashMap<K, V>, ClusterError> {
         self.member.process.check_open()?;
         check_plain(&self.member.process, name).await?;
-        DHashMap::in_shard(self.member.clone(), 0, name)
+        DHashMap::open(self.member.clone(), name)
     }
 
     /// Opens the map with this name as a sharded map, whose keys are spread over all [shards](ClusterConfig::shards). A
@@ -241,7 +244,10 @@ impl Cluster {
     ///
     /// [`Config`](crate::ClusterErrorKind::Config) if opening the map as sharded would hide keys of a [plain
     /// map](Self::dhashmap) of this name; [`Closed`](crate::ClusterErrorKind::Closed).
-    pub async fn sharded_map<K, V>(&self, name: &str) -> Result<ShardedMap<K, V>, ClusterError> {
+    pub async fn sharded_map<K: Serialize + DeserializeOwned, V>(
+        &self,
+        name: &str,
+    ) -> Result<ShardedMap<K, V>, ClusterError> {
         self.member.process.check_open()?;
         check_sharded(&self.member.process, name).await?;
         ShardedMap::new(&self.member, name)
@@ -269,18 +275,17 @@ impl Cluster {
         ))
     }
 
-    /// Opens the queue with this name, and creates it if it is missing. A failed job returns to the front of the queue
-    /// immediately, and gets five attempts in total. For jobs that must outlast an outage, use
-    /// [`dqueue_with`](Self::dqueue_with).
+    /// Opens the queue with this name, and creates it if it is missing. A failed job is retried with exponential backoff,
+    /// while later jobs overtake it. It gets 25 attempts over about 14 hours.
     ///
     /// # Errors
     ///
     /// The errors of a write. The call can always be retried.
     pub async fn dqueue<T>(&self, name: &str) -> Result<DQueue<T>, ClusterError> {
-        DQueue::open(self.member.clone(), name, None).await
+        self.dqueue_with(name, QueueOptions::new()).await
     }
 
-    /// Like [`dqueue`](Self::dqueue), but a failed job is retried with exponential backoff, while later jobs overtake it.
+    /// Like [`dqueue`](Self::dqueue), with other options for the jobs that this handle takes.
     ///
     /// ```
     #[doc = example_with_cluster!()]
@@ -300,7 +305,7 @@ impl Cluster {
         name: &str,
         options: QueueOptions,
     ) -> Result<DQueue<T>, ClusterError> {
-        DQueue::open(self.member.clone(), name, Some(options)).await
+        DQueue::open(self.member.clone(), self.hosts.clone(), name, options).await
     }
 
     /// Opens the topic with this name.
@@ -407,8 +412,9 @@ impl Cluster {
 
     /// Leaves the cluster within the [drain timeout](ClusterConfig::drain_timeout), by default 3 s.
     ///
-    /// Running actor calls get two fifths of that time, and queued calls go to the next host. Jobs in progress are
-    /// requeued, which does not count as an attempt. The member then gives up its locks and its leadership. If a
+    /// Running actor calls and the handlers of [`work`](DQueue::work) get two fifths of that time, and queued calls go
+    /// to the next host. Unfinished jobs are requeued, which does not count as an attempt. The member then
+    /// gives up its locks and its leadership. If a
     /// learner can replace it, the member also stops voting. Afterwards the directory is unlocked, and all clones and
     /// primitives return [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn close(&self) {

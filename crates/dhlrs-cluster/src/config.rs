@@ -1,6 +1,7 @@
 //! The configuration of one member of a cluster.
 
 pub(crate) mod directory;
+pub(crate) mod local;
 pub(crate) mod reporter;
 pub(crate) mod secret;
 
@@ -87,6 +88,8 @@ pub(crate) struct Settings {
 
 impl ClusterConfig {
     /// Creates the default configuration for the cluster with this name. The strong store gets the same name.
+    ///
+    /// Without peers or a secret, the cluster `default` admits only programs with the same [`data`](Self::data) directory.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -313,6 +316,14 @@ impl ClusterConfig {
             && self.peers.is_none()
             && !self.is_isolated
             && !self.never_votes
+    }
+
+    /// Whether nothing but the data directory distinguishes this cluster from that of an unrelated program.
+    pub(crate) fn is_anonymous(&self, settings: &Settings) -> bool {
+        self.name == DEFAULT_NAME
+            && !self.is_isolated
+            && settings.peers.is_none()
+            && settings.secret.is_none()
     }
 
     /// Validates the options, and fills in defaults from the environment.

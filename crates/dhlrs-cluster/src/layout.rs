@@ -10,10 +10,9 @@ use dhlrs_bag::{
     Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Snapshot, Value,
 };
 use dhlrs_path::Path;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::error::{ClusterError, ClusterErrorKind};
+use crate::error::ClusterError;
 
 pub(crate) use dhlrs_store::cluster_layout::{
     ACTORS, KEY, LOCKS, MAPS, QUEUES, RESERVED, TOPICS, is_random_label,
@@ -32,14 +31,12 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// Converts a key to text. Strings and integers are used as they are, and other types are encoded as JSON.
-    pub(crate) fn of(key: &impl Serialize) -> Result<Self, ClusterError> {
-        Ok(
-            match serde_json::to_value(key).map_err(ClusterError::bad_value)? {
-                serde_json::Value::String(text) => Self::of_text(&text),
-                other => Self::of_text(&other.to_string()),
-            },
-        )
+    /// Converts a serialised key to text. A string is used as it is, and any other value as JSON.
+    pub(crate) fn of(key: &serde_json::Value) -> Self {
+        match key {
+            serde_json::Value::String(text) => Self::of_text(text),
+            other => Self::of_text(&other.to_string()),
+        }
     }
 
     pub(crate) fn of_text(text: &str) -> Self {
@@ -60,17 +57,6 @@ impl Key {
             true => attribute?.as_text(),
             false => Some(label),
         }
-    }
-
-    pub(crate) fn parse<K: DeserializeOwned>(text: &str) -> Result<K, ClusterError> {
-        let as_string = serde_json::from_value(serde_json::Value::from(text));
-        as_string
-            .or_else(|_| serde_json::from_str(text))
-            .map_err(|error| {
-                let message =
-                    format!("the key {text:?} does not match the type of the map's keys: {error}");
-                ClusterError::new(ClusterErrorKind::BadValue, message)
-            })
     }
 
     /// The attributes that a bag node under this label needs.
@@ -143,16 +129,18 @@ pub(crate) fn children<'a>(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn keys_become_the_labels_that_the_manual_names() {
-        let label = |key: &dyn Fn() -> Result<Key, ClusterError>| key().unwrap().label;
-        assert_eq!(label(&|| Key::of(&"a.b c")), "a.b c");
-        assert_eq!(label(&|| Key::of(&-7)), "-7");
-        assert_eq!(label(&|| Key::of(&(1, "x"))), r#"[1,"x"]"#);
+        let label = |key| Key::of(&key).label;
+        assert_eq!(label(json!("a.b c")), "a.b c");
+        assert_eq!(label(json!(-7)), "-7");
+        assert_eq!(label(json!([1, "x"])), r#"[1,"x"]"#);
         // The BLAKE3 hash of the empty input, from the BLAKE3 test vectors.
-        assert_eq!(label(&|| Key::of(&"")), "%af1349b9f5f9a1a6a0404dea36dcc949");
+        assert_eq!(label(json!("")), "%af1349b9f5f9a1a6a0404dea36dcc949");
         for text in ["%20", &"x".repeat(201)] {
             assert_eq!(Key::of_text(text).text.as_deref(), Some(text));
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod clearing;
 mod hash_order;
+mod key_text;
 pub(crate) mod layout_check;
 pub(crate) mod reading;
 pub(crate) mod sharded;
@@ -22,6 +23,7 @@ use crate::arguments::Given;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{KEY, Key, MAPS, path_of, value_of};
 use crate::map::clearing::Clear;
+use crate::map::key_text::KeyCheck;
 use crate::map::reading::MapRead;
 use crate::map::watching::MapWatch;
 use crate::map::writing::{Compute, Insert, Remove};
@@ -33,6 +35,9 @@ use crate::process::shard::Shard;
 /// Each call is a builder that does nothing until it is awaited. Writes and reads are linearizable: a read sees every
 /// write that was acknowledged before it began. A struct value is stored as a bag, so queries, watches and triggers see
 /// its fields.
+///
+/// A call fails with [`BadValue`](ClusterErrorKind::BadValue) if its key would be read back as another key, as
+/// `Some("null")` would be read as `None`.
 pub struct DHashMap<K = String, V = String> {
     place: MapPlace,
     types: PhantomData<fn(K) -> V>,
@@ -54,15 +59,31 @@ pub(crate) struct MapPlace {
     member: MemberHandle,
     shard: usize,
     path: Path<'static>,
+    check_key: KeyCheck,
 }
 
 impl MapPlace {
+    /// Returns the map's bag in the first shard.
+    fn new<K: Serialize + DeserializeOwned>(
+        member: MemberHandle,
+        name: &str,
+    ) -> Result<Self, ClusterError> {
+        Ok(Self {
+            member,
+            shard: 0,
+            path: path_of(MAPS, name)?,
+            check_key: key_text::check::<K>,
+        })
+    }
+
     fn shard(&self) -> &Shard {
         self.member.process.shard(self.shard)
     }
 
     fn key(&self, key: &impl Serialize) -> Result<Key, ClusterError> {
-        let (process, label) = (&self.member.process, Key::of(key)?);
+        let json = serde_json::to_value(key).map_err(ClusterError::bad_value)?;
+        (self.check_key)(&json)?;
+        let (process, label) = (&self.member.process, Key::of(&json));
         if label
             .text
             .as_ref()
@@ -88,20 +109,11 @@ impl<K, V> DHashMap<K, V> {
         self.place.member.finish().await;
     }
 
-    pub(crate) fn in_shard(
-        member: MemberHandle,
-        shard: usize,
-        name: &str,
-    ) -> Result<Self, ClusterError> {
-        let path = path_of(MAPS, name)?;
-        let (place, types) = (
-            MapPlace {
-                member,
-                shard,
-                path,
-            },
-            PhantomData,
-        );
+    pub(crate) fn open(member: MemberHandle, name: &str) -> Result<Self, ClusterError>
+    where
+        K: Serialize + DeserializeOwned,
+    {
+        let (place, types) = (MapPlace::new::<K>(member, name)?, PhantomData);
         Ok(Self { place, types })
     }
 
@@ -280,7 +292,7 @@ fn key_of<K: DeserializeOwned>(node: BagNode<'_>) -> Result<K, ClusterError> {
         );
         ClusterError::new(ClusterErrorKind::BadValue, message)
     })?;
-    Key::parse(text)
+    key_text::parse(text)
 }
 
 impl<K, V> Clone for DHashMap<K, V> {

@@ -4,9 +4,11 @@ pub(crate) mod dead;
 mod ids;
 pub(crate) mod options;
 pub(crate) mod taken;
+mod worker;
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Snapshot};
@@ -16,6 +18,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
 use crate::actor::context::is_in_method;
+use crate::actor::host::Hosts;
 use crate::arguments::Given;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::jobs::{DEAD, DELAYED, READY, TAKEN, appending, moving};
@@ -32,9 +35,10 @@ use crate::queue::taken::Taken;
 /// unless an item is returned to the queue.
 pub struct DQueue<T> {
     member: MemberHandle,
+    /// Counts the running work, for which a closing member waits.
+    hosts: Arc<Hosts>,
     path: Path<'static>,
-    /// `None`: a failed job returns to the front of the queue immediately.
-    options: Option<QueueOptions>,
+    options: QueueOptions,
     items: PhantomData<fn(T) -> T>,
 }
 
@@ -55,10 +59,11 @@ pub struct QueueCounts {
 impl<T> DQueue<T> {
     pub(crate) async fn open(
         member: MemberHandle,
+        hosts: Arc<Hosts>,
         name: &str,
-        options: Option<QueueOptions>,
+        options: QueueOptions,
     ) -> Result<Self, ClusterError> {
-        options.iter().try_for_each(QueueOptions::check)?;
+        options.check()?;
         member.process.check_open()?;
         let (path, shard) = (path_of(QUEUES, name)?, &member.process.first);
         let (tree, _) = shard.copy()?;
@@ -81,6 +86,7 @@ impl<T> DQueue<T> {
         let items = PhantomData;
         Ok(Self {
             member,
+            hosts,
             path,
             options,
             items,
@@ -179,11 +185,11 @@ impl<T> DQueue<T> {
 
 impl<T: DeserializeOwned> DQueue<T> {
     /// Waits for an item, without a timeout, even while the cluster has no leader. Dropping the future loses no item.
+    /// An item that is not a `T` is [left for another worker](QueueOptions::unreadable_for).
     ///
     /// # Errors
     ///
-    /// [`BadValue`](ClusterErrorKind::BadValue) if the item is not a `T`, and the queue has no options; this counts as an
-    /// attempt. [`Closed`](ClusterErrorKind::Closed).
+    /// [`Closed`](ClusterErrorKind::Closed).
     pub async fn take(&self) -> Result<Taken<T>, ClusterError> {
         let (process, taken) = (&self.member.process, self.path.child(TAKEN)?);
         let first = self.path.child(READY)?.join(&Path::parse("#0")?)?;
@@ -200,10 +206,7 @@ impl<T: DeserializeOwned> DQueue<T> {
             }
             let mut claim = Claim::new(process, &taken).await?;
             claim.returns_as = Some(Return::Untried);
-            let retries = self
-                .options
-                .iter()
-                .flat_map(|options| options.retries.attributes());
+            let retries = self.options.retries.attributes();
             let edits = moving(first.clone(), claim.path.clone(), Position::Last, retries)?;
             let write = process.first.store.transaction(edits);
             let revision = match write.await.map_err(ClusterError::from) {
@@ -226,7 +229,7 @@ impl<T: DeserializeOwned> DQueue<T> {
             if let Some(node) = copy
                 .as_ref()
                 .and_then(|(tree, _)| tree.stored_node(&claim.path))
-                && let Some(job) = self.deliver(node, claim)?
+                && let Some(job) = self.deliver(node, claim)
             {
                 return Ok(job);
             }
@@ -234,26 +237,18 @@ impl<T: DeserializeOwned> DQueue<T> {
     }
 
     /// Decodes a taken job. `None`: decoding failed, and the job is left for a program that can decode it.
-    fn deliver(
-        &self,
-        job: BagNode<'_>,
-        mut claim: Claim,
-    ) -> Result<Option<Taken<T>>, ClusterError> {
-        match (value_of(job), self.options) {
-            (Ok(item), options) => {
-                claim.set_deadline(options.and_then(|options| options.deadline));
-                Ok(Some(Taken::new(item, job, claim, self.member.clone())))
+    fn deliver(&self, job: BagNode<'_>, mut claim: Claim) -> Option<Taken<T>> {
+        match value_of(job) {
+            Ok(item) => {
+                claim.set_deadline(self.options.deadline);
+                Some(Taken::new(item, job, claim, self.member.clone()))
             }
-            (Err(error), Some(options)) => {
+            Err(error) => {
                 claim.returns_as = Some(Return::Unreadable {
                     error: error.to_string(),
-                    time_max: options.unreadable_time_max,
+                    time_max: self.options.unreadable_time_max,
                 });
-                Ok(None)
-            }
-            (Err(error), None) => {
-                claim.returns_as = Some(Return::Failed(error.to_string()));
-                Err(error)
+                None
             }
         }
     }
@@ -278,6 +273,7 @@ impl<T> Clone for DQueue<T> {
     fn clone(&self) -> Self {
         Self {
             member: self.member.clone(),
+            hosts: self.hosts.clone(),
             path: self.path.clone(),
             ..*self
         }

@@ -78,3 +78,4 @@ pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutp
 
 pub use access::AccessList;
 pub use stores::budget::MemoryReport;
+pub use stores::shards::shard_of;

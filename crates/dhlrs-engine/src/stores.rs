@@ -1,7 +1,7 @@
 //! The stores of this process, and the queue of their outputs.
 
 pub(crate) mod budget;
-mod shards;
+pub(crate) mod shards;
 mod sources;
 mod table;
 
@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{Input, Output, Turn};
-use dhlrs_store::{MemoryPressure, Recovered, Role, Store, StrongOutput};
-use dhlrs_wire::Problem;
+use dhlrs_store::{MemoryPressure, Recovered, RequestId, Role, Store, StrongOutput};
+use dhlrs_wire::{Delivery, Problem, Refusal, Request};
 
 use budget::{Budget, MemoryReport};
-use shards::ShardNotes;
+use shards::Shards;
 use table::Table;
 
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ pub(crate) struct Stores {
     names: BTreeMap<[u8; 32], StoreName>,
     /// Outputs that the engine has not processed yet. With this queue, stores that answer each other cause no recursion.
     outputs: VecDeque<(StoreName, Output)>,
-    shard_notes: ShardNotes,
+    shards: Shards,
     /// Whether further inputs follow the engine's current input.
     turn: Turn,
     /// The number of watches that each store accepts in addition to its own limit.
@@ -48,6 +48,9 @@ impl Stores {
     pub(crate) fn add(&mut self, mut store: Store) {
         let name = store.address().store().clone();
         self.names.insert(*store.id().as_bytes(), name.clone());
+        if store.role().is_some() {
+            self.shards.add(&self.table, &name);
+        }
         if self.has_rules {
             store.show_to_rules();
         }
@@ -120,7 +123,23 @@ impl Stores {
 
     /// Returns the role of this process in a strong store. `None`: there is no such strong store.
     pub(crate) fn role(&self, name: &StoreName) -> Option<&Role> {
-        self.get(name)?.role()
+        self.get(self.first_shard_named(name).unwrap_or(name))?
+            .role()
+    }
+
+    /// Returns the first shard of a cluster, if `name` is its name as a shard: `NAME-0`.
+    pub(crate) fn first_shard_named(&self, name: &StoreName) -> Option<&StoreName> {
+        self.shards.first_named(&self.table, name)
+    }
+
+    /// Refuses a request that would show one shard of a sharded map.
+    pub(crate) fn check_shards(
+        &mut self,
+        name: &StoreName,
+        id: RequestId,
+        request: &Request,
+    ) -> Result<(), Refusal> {
+        self.shards.admit(&self.table, name, id, request)
     }
 
     pub(crate) fn is_strong(&self, name: &StoreName) -> bool {
@@ -148,7 +167,9 @@ impl Stores {
 
     /// Passes an input to a store, and queues its outputs.
     pub(crate) fn input(&mut self, now: Time, name: &StoreName, input: Input) {
-        self.shard_notes.prepare(&self.table, name, &input);
+        if let Input::Cancel(id) = input {
+            self.shards.forget(id);
+        }
         self.inputs(now, name, [input]);
     }
 
@@ -163,6 +184,7 @@ impl Stores {
             return;
         };
         self.budget.inform(row);
+        let revision = row.store.revision();
         let (mut inputs, mut outputs) = (inputs.into_iter(), Vec::new());
         while let Some(input) = inputs.next() {
             let turn = if inputs.len() > 0 {
@@ -175,6 +197,18 @@ impl Stores {
         self.outputs
             .extend(outputs.into_iter().map(|output| (name.clone(), output)));
         self.budget.count(row);
+        if row.store.revision() != revision {
+            for (first, id, refusal) in self.shards.take_misled(&self.table, name) {
+                self.inputs(now, &first, [Input::Cancel(id)]);
+                // The router takes the answer if the watch still waits for its quorum, and otherwise the delivery.
+                let (result, delivery) = (Err(refusal.clone()), Delivery::Ended(Box::new(refusal)));
+                let ends = [
+                    Output::Answer { id, result },
+                    Output::Deliver { id, delivery },
+                ];
+                self.outputs.extend(ends.map(|end| (first.clone(), end)));
+            }
+        }
         self.balance_memory();
     }
 
@@ -205,8 +239,15 @@ impl Stores {
     }
 
     pub(crate) fn next_output(&mut self) -> Option<(StoreName, Output)> {
-        let (name, mut output) = self.outputs.pop_front()?;
-        self.shard_notes.attach(&mut output);
+        let (name, output) = self.outputs.pop_front()?;
+        if let Output::Answer { id, result: Err(_) }
+        | Output::Deliver {
+            id,
+            delivery: Delivery::Ended(_),
+        } = output
+        {
+            self.shards.forget(id);
+        }
         Some((name, output))
     }
 

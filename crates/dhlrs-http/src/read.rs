@@ -27,7 +27,6 @@ use crate::read::items::ItemWriter;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
-use crate::response::notes::with_notes;
 use crate::response::spool::Spool;
 use crate::response::tags::Tag;
 use crate::response::{JSON, answer};
@@ -136,10 +135,6 @@ pub(crate) async fn get(
     if at.is_some() {
         target.path()?;
     }
-    let note = match (&target.selection, &search) {
-        (Selection::Pattern(pattern), None) => target.handle(&api.node).shard_note(pattern).await,
-        _ => None,
-    };
     let mut found = document(
         api,
         target,
@@ -158,10 +153,7 @@ pub(crate) async fn get(
     };
     match tag.not_modified(request) {
         Some(answer) => Ok(answer),
-        None => Ok(tag.put_on(with_notes(
-            answer(StatusCode::OK, JSON, found.json.into_body()),
-            note.as_slice(),
-        ))),
+        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()))),
     }
 }
 

@@ -15,7 +15,6 @@ use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::{Output, stdout_failure};
 use crate::read::reports::remark_reports;
-use crate::read::search::remark_notes;
 use crate::read::stores::stores;
 use crate::render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json};
 use crate::values::literal;
@@ -204,7 +203,6 @@ pub(crate) async fn query(
         }
     }
     out.flush()?;
-    remark_notes(store.shard_note(pattern).await.as_slice(), json);
     remark_reports(client, store.address(), json).await;
     Ok(Exit::Done)
 }

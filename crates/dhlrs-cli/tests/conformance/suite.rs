@@ -86,12 +86,8 @@ pub(crate) fn passes(
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// The kinds that need a rig of their own: a store with a derived value, a radio, or several shards.
-const TESTED_ELSEWHERE: [NoteKind; 3] = [
-    NoteKind::DerivedLeftOut,
-    NoteKind::FilesOnlyHere,
-    NoteKind::OtherShards,
-];
+/// The kinds that need a rig of their own: a store with a derived value, or a radio.
+const TESTED_ELSEWHERE: [NoteKind; 2] = [NoteKind::DerivedLeftOut, NoteKind::FilesOnlyHere];
 
 #[test]
 fn each_kind_of_note_has_a_case_and_a_row_in_the_manual() {

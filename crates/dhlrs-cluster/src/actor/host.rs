@@ -102,7 +102,7 @@ impl Hosts {
     }
 
     /// Closing waits until the returned guard is dropped. Check the phase only after calling this.
-    pub(super) fn begin_work(&self) -> watch::Receiver<()> {
+    pub(crate) fn begin_work(&self) -> watch::Receiver<()> {
         self.work.subscribe()
     }
 

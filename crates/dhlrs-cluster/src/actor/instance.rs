@@ -162,7 +162,9 @@ impl Instance {
         let after = (!is_read_only || stored.has_random_default())
             .then(|| Document::from_type(&*state))
             .transpose()?;
-        let Some(after) = after.filter(|after| stored.is_changed(after)) else {
+        // A default may depend on the time or on the program's version, so it is stored even if the call has kept it.
+        let completes = !stored.is_whole() && A::is_changing(&call.method);
+        let Some(after) = after.filter(|after| completes || stored.is_changed(after)) else {
             stored.keep(effects.jobs).await?;
             return Ok(result);
         };

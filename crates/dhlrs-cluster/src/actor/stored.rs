@@ -1,5 +1,7 @@
 //! The state of a running actor in the store.
 
+use std::collections::BTreeMap;
+
 use dhlrs_bag::document::Document;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_document::{Basis, StoredCopy};
@@ -25,6 +27,8 @@ pub(super) struct Stored {
     before: Option<Document>,
     /// Whether the state has a random default that no call has saved yet.
     has_random_default: bool,
+    /// Whether the store has the state, with all fields that its type declares.
+    is_whole: bool,
     is_deleted: bool,
 }
 
@@ -38,6 +42,7 @@ impl Stored {
             saved: None,
             before: None,
             has_random_default: false,
+            is_whole: false,
             is_deleted: false,
         })
     }
@@ -50,7 +55,10 @@ impl Stored {
         let load = || node.map_or_else(|| Ok(A::default()), value_of);
         let state = load()?;
         self.before = Document::from_type(&state).ok();
-        if self.before != node.map(Document::of) {
+        let stored = node.map(Document::of);
+        let both = self.before.as_ref().zip(stored.as_ref());
+        self.is_whole = both.is_some_and(|(seen, stored)| stored_part(seen, stored) == *seen);
+        if self.before != stored {
             // A field's default may be random, such as a generated id, and would then differ at the actor's next host.
             // So load the state twice, and treat each field that differs as changed.
             let again = Document::from_type(&load()?).ok();
@@ -68,6 +76,10 @@ impl Stored {
 
     pub(super) const fn has_random_default(&self) -> bool {
         self.has_random_default
+    }
+
+    pub(super) const fn is_whole(&self) -> bool {
+        self.is_whole
     }
 
     pub(super) const fn is_deleted(&self) -> bool {
@@ -118,9 +130,16 @@ impl Stored {
             .stored_node(&self.path)
             .filter(|_| self.saved.is_some());
         if let Some((old, before)) = old.zip(self.before.take()) {
-            let basis = Basis::seen_as::<A>(StoredCopy::of(old)?, before);
-            // The fence needs one more edit.
-            edits.extend(updating(&basis, &after, edits.len() + 1)?);
+            let difference = |seen| {
+                let basis = Basis::seen_as::<A>(StoredCopy::of(old)?, seen);
+                // The fence needs one more edit.
+                updating(&basis, &after, edits.len() + 1)
+            };
+            // A field that is stored under an alias seems to be missing, and cannot be added.
+            let whole = (!self.is_whole)
+                .then(|| difference(stored_part(&before, &Document::of(old))).ok())
+                .flatten();
+            edits.extend(whole.map_or_else(|| difference(before), Ok)?);
         } else {
             edits.push(setting(self.path.clone(), after.clone(), self.key.attributes()?).into());
         }
@@ -128,6 +147,7 @@ impl Stored {
         self.saved = Some(self.write(edits).await?);
         self.before = Some(after);
         self.has_random_default = false;
+        self.is_whole = true;
         Ok(())
     }
 
@@ -188,6 +208,23 @@ impl Stored {
         self.saved = self.saved.and(Some(now));
         Ok(())
     }
+}
+
+/// Returns a loaded state without the fields that came from defaults. Lists stay whole, because their items may have
+/// been loaded in another order. The depth is limited by that of the stored tree.
+fn stored_part(seen: &Document, stored: &Document) -> Document {
+    let (Document::Object(seen), Document::Object(stored)) = (seen, stored) else {
+        return seen.clone();
+    };
+    let stored = BTreeMap::from_iter(stored.iter().map(|(key, field)| (key.as_str(), field)));
+    let mut part = seen.clone();
+    part.retain_mut(|(key, field)| {
+        let kept = stored
+            .get(key.as_str())
+            .map(|stored| stored_part(field, stored));
+        kept.map(|kept| *field = kept).is_some()
+    });
+    Document::Object(part)
 }
 
 fn has_moved() -> ClusterError {

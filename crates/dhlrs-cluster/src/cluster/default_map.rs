@@ -1,5 +1,7 @@
 //! The maps of the cluster `default`, for programs that specify no cluster.
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
@@ -7,9 +9,10 @@ use crate::config::DEFAULT_NAME;
 use crate::error::ClusterError;
 use crate::map::DHashMap;
 
-impl<K, V> DHashMap<K, V> {
+impl<K: Serialize + DeserializeOwned, V> DHashMap<K, V> {
     /// Opens the map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does.
-    /// The cluster runs until the process ends, or until [`finish`](Self::finish).
+    /// The cluster runs until the process ends, or until [`finish`](Self::finish). Without `$DHLRS_PEERS` and
+    /// `$DHLRS_SECRET`, it consists of the programs that share one [data directory](crate::ClusterConfig::data).
     ///
     /// # Errors
     ///

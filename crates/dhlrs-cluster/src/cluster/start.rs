@@ -1,7 +1,7 @@
 //! Starts a member: its directory, its node, its Raft members and its tasks.
 
 use std::collections::BTreeSet;
-use std::path::Path as FilePath;
+use std::path::{Path as FilePath, PathBuf};
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use crate::actor::host::Hosts;
 use crate::cluster::Cluster;
 use crate::cluster::shutdown::supervise;
 use crate::config::directory::{Directory, hide_from_git, host_name};
+use crate::config::local::confinement;
 use crate::config::secret::{identity_of_name, identity_of_secret, other_key};
 use crate::config::{ClusterConfig, Settings};
 use crate::discovery::{Discovery, Peer, listen_url};
@@ -84,7 +85,7 @@ impl Prepared {
         let peers = Peer::parse_all(settings.peers.as_deref())?;
         let identity = match &settings.secret {
             Some(secret) => identity_of_secret(secret)?,
-            None => identity_of_name(name),
+            None => identity_of_name(name, confine(&config, &settings).await?.as_deref()),
         };
         let other_key = other_key(settings.secret.as_deref(), settings.other_secret.as_deref())?;
         if config.disk.is_none() && settings.data.join(NODE_FOLDER).join(FORMAT).is_file() {
@@ -387,6 +388,37 @@ impl Prepared {
     }
 }
 
+/// Returns the directory to which the cluster is confined, and reports it. `None`: the cluster is not confined.
+async fn confine(
+    config: &ClusterConfig,
+    settings: &Settings,
+) -> Result<Option<PathBuf>, ClusterError> {
+    if !config.is_anonymous(settings) {
+        return Ok(None);
+    }
+    let (name, may_write) = (&config.name, config.disk.is_none());
+    let parent = settings.data.join(name);
+    let found = tokio::task::spawn_blocking(move || confinement(&parent, may_write)).await;
+    let directory = found
+        .map_err(std::io::Error::from)
+        .flatten()
+        .map_err(|error| {
+            let message = format!(
+                "cannot use the directory {}: {error}",
+                settings.data.display()
+            );
+            ClusterError::new(ClusterErrorKind::Storage, message)
+        })?;
+    if let Some(directory) = &directory {
+        let line = format!(
+            "{name}: joins only programs that use {}",
+            directory.display()
+        );
+        config.reporter.report(&line, false);
+    }
+    Ok(directory)
+}
+
 /// Returns a hash of the descriptions of a store's outlets or checks, or 0 if there are none.
 fn lines_hash(lines: &BTreeSet<String>) -> u64 {
     let hash = |line: &String| {
@@ -422,5 +454,52 @@ impl std::fmt::Debug for Prepared {
         f.debug_struct("Prepared")
             .field("config", &self.config)
             .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Members link only if their keys are equal. A started member would dial the default ports of this machine.
+    async fn key(config: ClusterConfig, data: PathBuf) -> PublicKey {
+        let prepared = Prepared::open(config.data(data).report(|_| {})).await;
+        prepared.unwrap().identity.key()
+    }
+
+    #[tokio::test]
+    async fn the_cluster_default_is_confined_to_a_new_directory() {
+        let dir = tempfile::tempdir().unwrap();
+        let (at, default) = (
+            |name| dir.path().join(name),
+            || ClusterConfig::new("default"),
+        );
+        let in_memory = key(default().in_memory(), at("a")).await;
+        assert!(!at("a").exists());
+        for spelling in ["a", "a", "a/../a/."] {
+            assert_eq!(key(default(), at(spelling)).await, in_memory);
+        }
+        assert_ne!(key(default(), at("b")).await, in_memory);
+
+        let shop = || ClusterConfig::new("shop");
+        assert_eq!(key(shop(), at("a")).await, key(shop(), at("b")).await);
+        let secret = || default().secret("s".repeat(32));
+        assert_eq!(key(secret(), at("a")).await, key(secret(), at("b")).await);
+    }
+
+    #[tokio::test]
+    async fn members_with_peers_or_with_earlier_data_keep_the_key_of_their_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let of_name = Identity::from_seed(blake3::derive_key("dhlrs cluster name 1", b"default"));
+        for name in ["a", "b"] {
+            let default = ClusterConfig::new("default");
+            // Like a member of 0.1, this one leaves a directory without a mark.
+            let with_peers = default.peers(["127.0.0.1:1"]);
+            assert_eq!(key(with_peers, dir.path().join(name)).await, of_name.key());
+            assert_eq!(
+                key("default".into(), dir.path().join(name)).await,
+                of_name.key()
+            );
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! The identity that all members of a cluster share.
 
+use std::path::Path;
+
 use dhlrs_node::{Identity, PublicKey};
 
 use crate::error::ClusterError;
@@ -50,10 +52,12 @@ pub(crate) fn other_key(
     Ok((secret.trim() != other.trim()).then(|| identity.key()))
 }
 
-/// The identity of a cluster without a secret. Any process can derive this identity from the name, so it counts only
-/// between the processes of one user.
-pub(crate) fn identity_of_name(name: &str) -> Identity {
-    Identity::from_seed(blake3::derive_key("dhlrs cluster name 1", name.as_bytes()))
+/// The identity of a cluster without a secret, which may be confined to a directory. Any process can derive this
+/// identity, so it counts only between the processes of one user.
+pub(crate) fn identity_of_name(name: &str, directory: Option<&Path>) -> Identity {
+    let directory = directory.map_or(&[][..], |path| path.as_os_str().as_encoded_bytes());
+    let material = [name.as_bytes(), directory].concat();
+    Identity::from_seed(blake3::derive_key("dhlrs cluster name 1", &material))
 }
 
 pub(crate) fn no_secret() -> ClusterError {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use dhlrs_bag::{BagNode, Value};
 
-/// The maximum number of attempts for a job in a queue without [options](crate::QueueOptions).
-pub const QUEUE_TRIES_MAX: u32 = 5;
+/// The maximum number of attempts for a job in a queue with default [options](crate::QueueOptions).
+pub const QUEUE_TRIES_MAX: u32 = 25;
 /// The attributes of a taken job that store its [`Retries`]. The leader needs these settings if the worker dies.
 const NAMES: [&str; 3] = ["tries_max", "delay_ms", "delay_max_ms"];
 
@@ -18,7 +18,13 @@ pub(crate) struct Retries {
 }
 
 impl Retries {
-    /// Returns the retry settings of a taken job. Defaults to the settings of a queue without options.
+    pub(crate) const DEFAULT: Self = Self {
+        tries_max: QUEUE_TRIES_MAX,
+        delay: Duration::from_secs(1),
+        delay_max: Duration::from_secs(60 * 60),
+    };
+
+    /// Returns the retry settings of a taken job. A missing attribute stands for its default.
     pub(crate) fn of(job: BagNode<'_>) -> Self {
         let [tries_max, delay_ms, delay_max_ms] =
             NAMES.map(|name| u64::try_from(job.attribute(name)?.as_int()?).ok());
@@ -26,8 +32,8 @@ impl Retries {
             tries_max: tries_max
                 .and_then(|tries| tries.try_into().ok())
                 .unwrap_or(QUEUE_TRIES_MAX),
-            delay: Duration::from_millis(delay_ms.unwrap_or(0)),
-            delay_max: Duration::from_millis(delay_max_ms.unwrap_or(0)),
+            delay: delay_ms.map_or(Self::DEFAULT.delay, Duration::from_millis),
+            delay_max: delay_max_ms.map_or(Self::DEFAULT.delay_max, Duration::from_millis),
         }
     }
 
@@ -36,6 +42,7 @@ impl Retries {
         NAMES
             .into_iter()
             .zip([self.tries_max.into(), ms(self.delay), ms(self.delay_max)].map(Value::from))
+            .filter(move |_| self != Self::DEFAULT)
     }
 
     /// The values that remove the [attributes](Self::attributes).

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use dhlrs_bag::Snapshot;
+use dhlrs_engine::shard_of;
 use dhlrs_path::Path;
 use futures_util::future::try_join_all;
 
 use crate::error::ClusterError;
 use crate::layout::{MAPS, path_of};
-use crate::map::sharded::shard_of;
 use crate::mutex::lock;
 use crate::process::Process;
 use crate::process::shard::{ReadLevel, Shard};

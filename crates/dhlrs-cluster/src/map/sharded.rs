@@ -5,12 +5,13 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use dhlrs_bag::document::Document;
+use dhlrs_engine::shard_of;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::arguments::Given;
 use crate::error::ClusterError;
-use crate::layout::{Key, MAPS, path_of};
+use crate::layout::Key;
 use crate::map::clearing::Clear;
 use crate::map::reading::MapRead;
 use crate::map::writing::{Compute, Insert, Remove};
@@ -26,16 +27,12 @@ pub struct ShardedMap<K = String, V = String> {
 }
 
 impl<K, V> ShardedMap<K, V> {
-    pub(crate) fn new(member: &MemberHandle, name: &str) -> Result<Self, ClusterError> {
-        let (member, path) = (member.clone(), path_of(MAPS, name)?);
-        let (first, types) = (
-            Arc::new(MapPlace {
-                member,
-                shard: 0,
-                path,
-            }),
-            PhantomData,
-        );
+    pub(crate) fn new(member: &MemberHandle, name: &str) -> Result<Self, ClusterError>
+    where
+        K: Serialize + DeserializeOwned,
+    {
+        let first = Arc::new(MapPlace::new::<K>(member.clone(), name)?);
+        let types = PhantomData;
         Ok(Self { first, types })
     }
 
@@ -146,16 +143,6 @@ impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> ShardedMap<K,
     pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
         MapRead::new(self.places(), entries)
     }
-}
-
-/// Returns the shard of a label: the first 8 bytes of the label's hash, little-endian, modulo the number of shards.
-/// Stored data depends on this function, so it must not change.
-pub(super) fn shard_of(label: &str, shards: usize) -> usize {
-    let first = blake3::hash(label.as_bytes())
-        .as_bytes()
-        .first_chunk()
-        .copied();
-    (u64::from_le_bytes(first.unwrap_or_default()) % shards as u64) as usize
 }
 
 impl<K, V> Clone for ShardedMap<K, V> {

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 
 use crate::error::{ClusterError, unless_closed, watch_ended};
 use crate::layout::{KEY, Key, value_of};
-use crate::map::MapPlace;
+use crate::map::{MapPlace, key_text};
 
 /// A change of a map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,7 +173,7 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
             return Ok(MapEvent::Lagged);
         };
         Ok(MapEvent::Changed {
-            key: Key::parse(text)?,
+            key: key_text::parse(text)?,
             value: node.map(value_of).transpose()?,
         })
     }

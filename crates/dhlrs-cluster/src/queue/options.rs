@@ -21,11 +21,7 @@ impl QueueOptions {
     /// Returns the default options.
     pub const fn new() -> Self {
         Self {
-            retries: Retries {
-                tries_max: 25,
-                delay: Duration::from_secs(1),
-                delay_max: Duration::from_secs(60 * 60),
-            },
+            retries: Retries::DEFAULT,
             deadline: None,
             unreadable_time_max: Duration::from_secs(24 * 60 * 60),
         }
@@ -39,6 +35,8 @@ impl QueueOptions {
 
     /// The initial and maximum delay of the exponential backoff: 1 s and 1 h by default. The delay doubles with each attempt.
     /// Random jitter of up to an eighth is added, so that jobs that failed together are not retried together.
+    ///
+    /// With two delays of zero, a failed job returns to the front of the queue at once, which keeps the order of jobs.
     pub const fn delay(mut self, first: Duration, longest: Duration) -> Self {
         (self.retries.delay, self.retries.delay_max) = (first, longest);
         self

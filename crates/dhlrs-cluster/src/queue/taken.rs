@@ -122,6 +122,18 @@ impl<T> Taken<T> {
         self.last_error.as_deref()
     }
 
+    /// Separates the item from the duty to end the job.
+    pub(super) fn split(self) -> (T, Taken<()>) {
+        let job = Taken {
+            item: (),
+            tries: self.tries,
+            last_error: self.last_error,
+            claim: self.claim,
+            _member: self._member,
+        };
+        (self.item, job)
+    }
+
     /// Acknowledges the job, and returns its item. `None`: the job was requeued instead.
     pub(super) async fn pop(mut self) -> Result<Option<T>, ClusterError> {
         let claim = &mut self.claim;

@@ -72,7 +72,6 @@ async fn a_read_writes_nothing_and_is_never_outdated() {
     let lab = Lab::of_three().await;
     let shelf = lab[0].spawn_actor::<Shelf>("s").await.unwrap();
     assert_eq!(shelf.count().await.unwrap(), 0);
-    shelf.put_sign(None).await.unwrap();
     assert_eq!(stored(&lab[0]).await, None);
 
     let store = lab[1].store();
@@ -100,6 +99,30 @@ async fn a_read_writes_nothing_and_is_never_outdated() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_first_changing_call_stores_all_defaults_and_the_second_writes_nothing() {
+    let whole = json!({ "books": [], "tags": [] });
+    for (before, after) in [
+        (None, whole),
+        (
+            Some(json!({ "tags": [7], "floor": 2 })),
+            json!({ "tags": [7], "floor": 2, "books": [] }),
+        ),
+    ] {
+        let cluster = Cluster::for_test().await.unwrap();
+        let store = cluster.store();
+        if let Some(before) = before {
+            store.set_from(STATE, &before).await.unwrap();
+        }
+        let shelf = cluster.spawn_actor::<Shelf>("s").await.unwrap();
+        shelf.put_sign(None).await.unwrap();
+        assert_eq!(stored(&cluster).await, Some(after));
+        let revision = store.published().unwrap().1;
+        shelf.put_sign(None).await.unwrap();
+        assert_eq!(store.published().unwrap().1, revision);
+    }
+}
+
 /// Beside `caption`, a new `sign` would be a duplicate field, and a removed one would come back.
 #[tokio::test(start_paused = true)]
 async fn a_call_that_changes_a_field_under_its_alias_fails() {
@@ -112,6 +135,8 @@ async fn a_call_that_changes_a_field_under_its_alias_fails() {
         assert_eq!(error.kind(), ClusterErrorKind::BadValue);
         assert_eq!(stored(&cluster).await.unwrap(), state);
     }
+    shelf.put_sign(Some("atlases".into())).await.unwrap();
+    assert_eq!(stored(&cluster).await.unwrap(), state);
 }
 
 #[tokio::test(start_paused = true)]

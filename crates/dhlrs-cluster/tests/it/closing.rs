@@ -135,12 +135,10 @@ async fn a_job_that_makes_each_worker_close_dies_at_last() {
     let mut lab = Lab::of_three().await;
     let jobs = lab[1].dqueue::<u8>("q").await.unwrap();
     jobs.push(7).await.unwrap();
-    for _ in 0..10 + 5 {
-        drop(
-            soon(lab[0].dqueue::<u8>("q").await.unwrap().take())
-                .await
-                .unwrap(),
-        );
+    let options = dhlrs_cluster::QueueOptions::new().tries(2);
+    for _ in 0..10 + 2 {
+        let own = lab[0].dqueue_with::<u8>("q", options).await.unwrap();
+        drop(soon(own.take()).await.unwrap());
         lab.restart(0).await;
     }
     assert_eq!(jobs.counts().await.unwrap().dead, 1);

@@ -14,6 +14,7 @@ mod full_memory;
 mod histories;
 mod housekeeping;
 mod job_ids;
+mod key_types;
 mod lab;
 mod leaving;
 mod locks;

@@ -276,7 +276,7 @@ async fn compute_sets_or_keeps_a_time_to_live() {
 
 #[tokio::test(start_paused = true)]
 async fn keys_with_a_hash_map_cause_one_warning() {
-    #[derive(Serialize)]
+    #[derive(Serialize, serde::Deserialize)]
     enum Query {
         Sorted(BTreeMap<u8, u8>),
         Hashed { parameters: HashMap<u8, u8> },

@@ -28,11 +28,25 @@ pub const PROLONGED_MS_MAX: u64 = 300_000;
 impl Router<'_> {
     pub(super) fn dispatch(&mut self, mut request: NewRequest) {
         self.add_scopes(&mut request);
+        let names_shard = self.resolve_first_shard(&mut request);
         match self.next_hop(&mut request) {
             Ok(Some((peer, binding))) => self.pass_on(request, &peer, binding),
-            Ok(None) => self.execute(request),
+            Ok(None) => self.execute(request, names_shard),
             Err(refusal) => self.answer(request.origin, Err(refusal)),
         }
+    }
+
+    /// Readdresses a request for this cluster's `NAME-0` to the store `NAME`. Returns whether it did.
+    fn resolve_first_shard(&self, request: &mut NewRequest) -> bool {
+        let first = request
+            .store
+            .as_ref()
+            .and_then(|name| self.stores.first_shard_named(name));
+        let Some(first) = first.filter(|_| self.answers_to(&request.target)) else {
+            return false;
+        };
+        request.store = Some(first.clone());
+        true
     }
 
     /// Only this process knows the caller's rights, and only the store knows its tree.
@@ -153,7 +167,7 @@ impl Router<'_> {
         self.send(peer, Message::Request(Box::new(message)));
     }
 
-    fn execute(&mut self, new: NewRequest) {
+    fn execute(&mut self, new: NewRequest, names_shard: bool) {
         let (origin, source, store, timeout_ms) =
             (new.origin, new.source, new.store, new.timeout_ms);
         let request = new.body;
@@ -204,6 +218,9 @@ impl Router<'_> {
             self.stores.note_upstream(self.now, name);
         }
         let id = RequestId(id);
+        if !names_shard && let Err(refusal) = self.stores.check_shards(name, id, &request) {
+            return self.store_answered(id.0, Err(refusal));
+        }
         self.store_input(
             name,
             StoreInput::Request {

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     fn through_a_header(label: &str) -> serde_json::Value {
-        let note = Note::new(NoteKind::OtherShards, &label.parse().unwrap(), "a\r\nb");
+        let note = Note::new(NoteKind::UnknownField, &label.parse().unwrap(), "a\r\nb");
         let answer = with_notes(Response::default(), &[note]);
         serde_json::from_str(answer.headers()["dhlrs-notes"].to_str().unwrap()).unwrap()
     }
@@ -71,22 +71,22 @@ mod tests {
     }
 
     #[test]
-    fn a_note_on_shards_is_in_the_list_and_in_no_other_header() {
-        let note = Note::new(NoteKind::OtherShards, &Path::ROOT, "one shard");
+    fn a_note_is_in_the_list_and_in_no_other_header() {
+        let note = Note::new(NoteKind::UnknownField, &Path::ROOT, "no field");
         let answer = with_notes(Response::default(), &[note]);
         assert_eq!(Vec::from_iter(answer.headers().keys()), [&HEADER]);
         assert!(
             answer.headers()[HEADER]
                 .to_str()
                 .unwrap()
-                .contains("one shard")
+                .contains("no field")
         );
     }
 
     #[test]
     fn a_long_note_keeps_its_kind() {
         let notes = through_a_header(&["öööööööööö"; 30].join("."));
-        assert_eq!(notes[0]["kind"], "other_shards");
+        assert_eq!(notes[0]["kind"], "unknown_field");
         assert!(notes.to_string().len() < 300);
     }
 }

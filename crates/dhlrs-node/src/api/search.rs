@@ -9,11 +9,9 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_json::query::ask_for_more;
-use dhlrs_path::Pattern;
-use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_wire::{
-    LiveSearch, Note, NoteKind, Refusal, RefusalKind, Reply, Request, SEARCH_FIELDS_MAX,
-    SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched, Selection,
+    LiveSearch, Refusal, RefusalKind, Reply, Request, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX,
+    Search, SearchPurpose, Searched, Selection,
 };
 use futures_util::future::BoxFuture;
 pub use hits::{Hit, Hits};
@@ -67,16 +65,6 @@ impl StoreHandle {
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
             is_default_timeout: true,
         }
-    }
-
-    /// Returns the note that this store is only one shard, for a [`query`](Self::query) below `maps`. The answer to a
-    /// query cannot carry that note. `None`: a search of the pattern has no note, or fails.
-    #[doc(hidden)]
-    pub async fn shard_note(&self, pattern: &Pattern) -> Option<Note> {
-        pattern.step_texts().next().filter(|bag| *bag == MAPS)?;
-        let search = self.search(pattern.without_query()).shallow().limit(1);
-        let note = search.ask().await.ok()?.note_details.pop();
-        note.filter(|note| note.kind == NoteKind::OtherShards)
     }
 }
 

@@ -52,8 +52,6 @@ kinds! {
     UnknownField "unknown_field" "check the spelling",
     /// A value has a type that does not fit its use in a query.
     TypeMismatch "type_mismatch" "compare the field only with values of the same type",
-    /// Other shards have further keys of the queried map.
-    OtherShards "other_shards" "to read all shards, use the cluster's map API",
 }
 
 impl NoteKind {

@@ -98,7 +98,7 @@ fn the_metrics_show_jobs_waiters_actors_and_the_disk() {
             r#"queue_oldest_job_age_seconds{store="shop",queue="say \"hi\""}"#,
             0,
         ),
-        (r#"actors_stored{store="shop",type="Lamp"}"#, 1),
+        (r#"actors_stored{store="shop",type="Lamp"}"#, 2),
         (r#"actors_running{store="shop",type="Lamp"}"#, 2),
     ] {
         assert_eq!(sample(series) as u64, expected, "{series}");
@@ -113,7 +113,7 @@ fn the_metrics_show_jobs_waiters_actors_and_the_disk() {
 }
 
 #[test]
-fn each_form_of_a_query_says_that_it_has_read_one_shard() {
+fn the_program_and_http_read_a_sharded_map_only_by_its_shards() {
     if skip_without(&["curl"]) {
         return;
     }
@@ -126,20 +126,48 @@ fn each_form_of_a_query_says_that_it_has_read_one_shard() {
             seats.insert(key, 1).await.unwrap();
         }
     });
-    let query = ["query", "shop/any/shop/maps.seats.*", "--count"];
-    let get = |options| {
+    let seats = "shop/any/shop/maps.seats";
+    let keys = "//shop/maps.seats.*";
+    let get = |path: &str| {
         curl(
             &site.world,
-            &format!("-i '{http}/v2/stores/shop/maps/seats/*{options}'"),
+            &format!("-i --no-fail '{http}/v2/stores/{path}'"),
         )
         .ok()
     };
-    for told in [
-        site.dhlrs_at(&member, &query).err,
-        site.dhlrs_at(&member, &query[..2]).err,
-        get(""),
-        get("?limit=3"),
+    let remedy = "read each of shop-0, shop-1";
+    for words in [
+        &["get", seats][..],
+        &["ls", seats],
+        &["watch", seats],
+        &["export", "//shop"],
+        &["query", keys],
+        &["query", keys, "--count"],
     ] {
-        assert!(told.contains("shop is only one shard"), "{told}");
+        let done = site.dhlrs_at(&member, words);
+        assert!(
+            done.code != 0 && done.err.contains(remedy),
+            "{words:?}: {done:?}"
+        );
     }
+    for path in [
+        "shop/maps/seats",
+        "shop/maps/seats/*",
+        "shop/maps/seats/*?limit=3",
+    ] {
+        let answer = get(path);
+        assert!(
+            answer.starts_with("HTTP/1.1 400") && answer.contains(remedy),
+            "{answer}"
+        );
+    }
+    let mut found = 0;
+    for shard in ["shop-0", "shop-1"] {
+        let listed = site.dhlrs_at(&member, &["query", &format!("//{shard}/maps.seats.*")]);
+        found += listed.ok().lines().count();
+        let answer = get(&format!("{shard}/maps/seats"));
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    }
+    assert_eq!(found, 12);
+    site.dhlrs_at(&member, &["ls", "//shop"]).ok();
 }

@@ -22,7 +22,7 @@ pub struct Hits {
     pub count: Option<u64>,
     /// The cursor for [`after`](super::SearchBuilder::after). `None`: no further record matches.
     pub after: Option<String>,
-    /// Likely mistakes: a field that no record has, a type mismatch, or a map with keys in other shards.
+    /// Likely mistakes: a field that no record has, or a type mismatch.
     pub note_details: Vec<Note>,
     /// The revision that was searched.
     pub revision: Revision,
