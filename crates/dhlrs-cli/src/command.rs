@@ -143,7 +143,7 @@ pub enum Command {
     /// Runs a command while holding a lock
     #[command(after_help = examples::LOCK)]
     Lock(LockArgs),
-    /// Backs up a data directory, even while its node is running
+    /// Backs up a node over the network, or a data directory of this machine
     #[command(after_help = examples::BACKUP)]
     Backup(BackupArgs),
     /// Restores a branch of a running store to an earlier state (point-in-time recovery)
@@ -308,6 +308,8 @@ impl Command {
             Self::Add(args) => Some(&args.client),
             Self::Expire(args) => Some(&args.client),
             Self::Lock(args) => Some(&args.client),
+            Self::Backup(args) if args.target.is_some() => None,
+            Self::Backup(args) => Some(&args.client),
             Self::Restore(args) => Some(&args.client),
             Self::Append(args) => Some(&args.client),
             Self::Conflicts(args) => Some(&args.client),
@@ -351,7 +353,6 @@ impl Command {
             | Self::Key(_)
             | Self::Setup(_)
             | Self::Verify(_)
-            | Self::Backup(_)
             | Self::Version { .. }
             | Self::Completions { .. } => None,
         }

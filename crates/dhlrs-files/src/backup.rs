@@ -1,5 +1,7 @@
 //! Copies the files of a data directory.
 
+pub(crate) mod remote;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,14 +20,13 @@ use crate::past::{StoreFiles, check_features, data_dir};
 use crate::progress::Progress;
 use crate::verify::{reported_name, stores_of};
 
-/// Copies a data directory, even while its node runs. The copy is a data directory itself, and contains the node's
-/// secret key.
+/// Copies a data directory with its history, even while its node runs. The copy is a data directory itself, and contains the
+/// node's secret key. [`RemoteBackup`](crate::RemoteBackup) needs no access to the directory, and copies no key.
 #[derive(Debug)]
 #[must_use = "nothing is copied without `run`"]
 pub struct Backup {
     data: PathBuf,
     target: PathBuf,
-    with_history: bool,
     progress: Progress,
 }
 
@@ -50,8 +51,6 @@ pub struct BackupReport {
     pub unsearched: Vec<FileError>,
     /// Whether the backup has a copy of the node's access file.
     pub has_access_file: bool,
-    /// Whether the directory has kept history, which was left out for lack of [`Backup::with_history`].
-    pub lacks_history: bool,
     /// The entries of the directory that do not belong to the node, and were not copied.
     pub left_out: Vec<String>,
 }
@@ -62,15 +61,12 @@ impl Backup {
         Self {
             data: data.into(),
             target: target.into(),
-            with_history: false,
             progress: Progress::default(),
         }
     }
 
-    /// Also copies the history that [`keep_history`](dhlrs_node::NodeBuilder::keep_history) has kept. Without it, the history
-    /// of a backup begins at its oldest checkpoint.
-    pub const fn with_history(mut self) -> Self {
-        self.with_history = true;
+    /// Changes nothing: a backup always has the history.
+    pub const fn with_history(self) -> Self {
         self
     }
 
@@ -106,50 +102,41 @@ impl Backup {
                 format!("{} is inside the data directory", target.display()),
             ));
         }
-        if target.is_file() || names_in(target).next().is_some() {
-            return Err(FileError::new(
-                FileErrorKind::TargetNotEmpty,
-                format!("{} is not an empty directory", target.display()),
-            ));
-        }
-        let copied = data.back_up(target, &NODE_FILES, self.with_history, &mut |bytes| {
+        check_empty(target)?;
+        data.back_up(target, &NODE_FILES, &mut |bytes| {
             self.progress.advance(bytes)
-        });
-        copied.map_err(|cause| {
-            FileError::of(FileErrorKind::Copy(cause.kind()), NodeError::from(cause))
-        })?;
-        write_manifest(target)?;
-
-        let dirs = data_dir(target)?.walk()?;
+        })
+        .map_err(not_copied)?;
         let is_left_out = |name: &String| {
             ![LOCK, ACCESS_COPY, LISTED_KEYS].contains(&name.as_str())
                 && !name.starts_with(MESH_PREFIX)
                 && !name.ends_with(".tmp")
                 && !target.join(name).exists()
         };
-        let has_history = |(dir, store): (&DataDir<OsVfs>, &str)| {
-            dir.kept_history(store).is_ok_and(|kept| kept.is_kept())
-        };
-        let mut report = BackupReport {
-            lacks_history: !self.with_history
-                && data
-                    .walk()
-                    .is_ok_and(|dirs| stores_of(&dirs).any(has_history)),
-            bytes: self.progress.done,
+        let mut report = BackupReport::of(target, self.progress.done)?;
+        report.left_out = names_in(data.dir()).filter(is_left_out).collect();
+        Ok(report)
+    }
+}
+
+impl BackupReport {
+    /// Writes the manifest of a new backup, and checks its stores.
+    fn of(target: &Path, bytes: u64) -> Result<Self, FileError> {
+        write_manifest(target)?;
+        let dirs = data_dir(target)?.walk()?;
+        let mut report = Self {
+            bytes,
             has_access_file: dirs
                 .iter()
                 .any(|(dir, _)| dir.dir().join(ACCESS_BACKUP).exists()),
-            left_out: names_in(data.dir()).filter(is_left_out).collect(),
-            ..BackupReport::default()
+            ..Self::default()
         };
         for (dir, store) in stores_of(&dirs) {
             report.add_store(dir, store, reported_name(target, dir, store))?;
         }
         Ok(report)
     }
-}
 
-impl BackupReport {
     fn add_store(
         &mut self,
         copy: &DataDir<OsVfs>,
@@ -192,6 +179,20 @@ impl BackupReport {
         }
         Ok(())
     }
+}
+
+fn check_empty(target: &Path) -> Result<(), FileError> {
+    if target.is_file() || names_in(target).next().is_some() {
+        return Err(FileError::new(
+            FileErrorKind::TargetNotEmpty,
+            format!("{} is not an empty directory", target.display()),
+        ));
+    }
+    Ok(())
+}
+
+fn not_copied(cause: StorageError) -> FileError {
+    FileError::of(FileErrorKind::Copy(cause.kind()), NodeError::from(cause))
 }
 
 fn names_in(dir: &Path) -> impl Iterator<Item = String> {

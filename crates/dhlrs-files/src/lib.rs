@@ -5,6 +5,7 @@
 //! | [`Import`] | reads JSON, JSON Lines, CSV, TSV, XML, YAML, TOML, `.env` or `.properties` into a bag |
 //! | [`Export`] | writes a branch in any of these formats |
 //! | [`Backup`] | copies a data directory, even while its node is running |
+//! | [`RemoteBackup`] | takes a backup of another node or of a cluster, over the network |
 //! | [`Verify`] | reads every byte of a data directory, and reports corruption |
 //! | [`Restore`] | restores one branch of a running store to an earlier state (point-in-time recovery) |
 //!
@@ -56,6 +57,7 @@ pub use dhlrs_storage::{
     BlobInspection, Inspection, LooseTail, Repair, SpoolInspection, StorageError, StorageErrorKind,
 };
 
+pub use backup::remote::RemoteBackup;
 pub use backup::{Backup, BackupReport};
 pub use dhlrs_json::difference::{PlannedChange, PlannedChangeKind, PlannedState};
 pub use dhlrs_store::BranchChange;

@@ -5,12 +5,11 @@ use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
 use dhlrs_bag::Timestamp;
-use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
-use dhlrs_node::attribution_source;
+use dhlrs_node::{attribution_source, reading_keys};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER, STORES};
 use dhlrs_storage::{DataDir, LogHistory, LogPosition, OsVfs, Recovered};
-use dhlrs_store::{BlobScan, Keys, LogSource, PastError, PastLog, PastStore, Replication};
+use dhlrs_store::{BlobScan, LogSource, PastError, PastLog, PastStore, Replication};
 use dhlrs_wire::PastPoint;
 
 use crate::error::{FileError, FileErrorKind};
@@ -113,14 +112,10 @@ impl StoreFiles {
             .with_choices(dir.stores()?));
         }
         check_features(dir.dir())?;
-        let seed = fs::read_to_string(dir.identity_path())
-            .ok()
-            .and_then(|text| text.trim().parse::<PublicKey>().ok());
-        let replication = seed.map(|seed| {
-            let mut replication = Replication::new(Keys {
-                signer: Arc::new(Ed25519Signer::new(SecretKey::from_bytes(*seed.as_bytes()))),
-                verifier: Arc::new(Ed25519Verifier),
-            });
+        let keys = reading_keys(dir.dir()).ok().flatten();
+        let has_key = keys.is_some();
+        let replication = keys.map(|keys| {
+            let mut replication = Replication::new(keys);
             replication.limits.authors_max = 1 << 24;
             replication
         });
@@ -140,7 +135,7 @@ impl StoreFiles {
             dir: dir.dir().to_owned(),
             store: store.clone(),
             path: path.clone(),
-            has_key: seed.is_some(),
+            has_key,
         })
     }
 

@@ -5,6 +5,7 @@ pub(crate) mod access_file;
 pub(crate) mod access_source;
 pub(crate) mod access_text;
 pub(crate) mod attributions;
+mod backups;
 pub(crate) mod cluster_rights;
 pub(crate) mod file_watch;
 pub(crate) mod history;
@@ -56,6 +57,7 @@ pub(crate) struct Administration {
     kept: KeptOptions,
     /// A task for each store that an admin has told to fetch all attachments.
     fetchers: Tasks,
+    backups: backups::Backups,
 }
 
 impl Administration {
@@ -66,6 +68,7 @@ impl Administration {
             rights,
             waiting: JoinSet::new(),
             kept,
+            backups: backups::Backups::default(),
         }
     }
 
@@ -127,6 +130,9 @@ impl Administration {
         use AdminRequest::{Edit, Enrol, EnrolAgain, Invite};
 
         let (node, id) = (self.stores.node.clone(), call.id);
+        if let AdminRequest::Backup(request) = *call.request {
+            return self.backups.serve(&node, id, call.caller, request).await;
+        }
         let may_edit = matches!(
             *call.request,
             Edit(_) | Invite { .. } | Enrol { .. } | EnrolAgain { .. }
@@ -158,6 +164,7 @@ impl Administration {
         request: AdminRequest,
     ) -> Result<AdminReply, Error> {
         Ok(match request {
+            AdminRequest::Backup(_) => return Err(Error::unexpected()),
             AdminRequest::Principals { name } => AdminReply::Principals(match name {
                 Some(name) => self.stores.node.principals_named(&name).await?,
                 None => self.stores.node.trusted(),

@@ -1,5 +1,6 @@
 //! The settings that a node starts with.
 
+pub(crate) mod first_key;
 pub(crate) mod identity;
 pub(crate) mod memory;
 pub(crate) mod outlets;

@@ -108,6 +108,8 @@ pub use api::write::append::{AppendBuilder, Appended};
 pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 #[doc(hidden)]
 pub use clock::wall_time;
+#[doc(hidden)]
+pub use config::first_key::reading_keys;
 pub use config::identity::Identity;
 #[doc(hidden)]
 pub use config::memory::{MemoryLimit, resident_bytes};

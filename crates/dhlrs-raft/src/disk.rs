@@ -7,3 +7,4 @@ pub(crate) mod history;
 pub(crate) mod journal;
 pub(crate) mod log;
 pub(crate) mod recover;
+pub(crate) mod spans;

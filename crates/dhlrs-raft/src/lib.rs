@@ -38,10 +38,10 @@ mod state;
 mod tasks;
 mod timers;
 
-pub use disk::history::member_log_source;
 pub use disk::log::MemberLog;
 pub use disk::log::MemberReading;
 pub use disk::recover::{Recovered, recover};
+pub use disk::spans::member_log_source;
 pub use error::{RaftError, RaftErrorKind};
 pub use member::{Member, Port};
 pub use options::{CHECKPOINT_BYTES_MIN, MemberOptions};

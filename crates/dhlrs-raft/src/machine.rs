@@ -16,6 +16,7 @@ use tokio::time::sleep;
 
 use crate::disk::journal::Mark;
 use crate::disk::log::Checkpoint;
+use crate::disk::spans::entries_upto;
 use crate::error::RaftError;
 use crate::mutex::lock;
 use crate::protocol::format::entry_bytes;
@@ -146,6 +147,8 @@ impl RaftStateMachine<Types> for Machine {
             return Err(io::Error::other("a snapshot must come with its image"));
         };
         let (shared, chunks) = (&self.shared, Arc::new(chunks));
+        let skipped = entries_upto(self.state.last_log_id)..entries_upto(meta.last_log_id);
+        shared.history.note_gap(skipped).await;
         let written = async {
             while !write(
                 shared,
@@ -160,6 +163,7 @@ impl RaftStateMachine<Types> for Machine {
             Ok::<(), RaftError>(())
         };
         written.await.map_err(io::Error::other)?;
+        shared.history.snapshots.send_modify(|count| *count += 1);
         let installed = self.install(meta.clone(), Arc::unwrap_or_clone(chunks));
         installed.await.map_err(io::Error::other)
     }

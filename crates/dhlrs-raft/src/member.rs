@@ -16,9 +16,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::disk::history::FlushedFiles;
+use crate::disk::files::blocking;
 use crate::disk::journal::Journal;
 use crate::disk::log::{Checkpoint, MemberLog};
+use crate::disk::spans::entries_upto;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::machine::{Machine, Raft};
 use crate::mutex::lock;
@@ -32,6 +33,7 @@ use crate::state::Shared;
 use crate::state::calls::CallError;
 use crate::tasks::call_server::{IncomingCall, Serving};
 use crate::tasks::departure::Departure;
+use crate::tasks::history_copy::copy_history;
 use crate::tasks::leadership::Leading;
 use crate::tasks::read_barrier::{answer_store, confirm};
 use crate::tasks::upkeep::Upkeep;
@@ -360,9 +362,15 @@ impl Tasks {
         };
         self.spawn(serving.run(outputs));
         self.spawn(shared.journal.clone().write());
-        let files = FlushedFiles::new(shared.journal.clone(), shared.store.clone());
+        let spans = shared.history.spans.clone();
+        let applied = checkpoint
+            .as_ref()
+            .and_then(|(own, _)| own.meta.last_log_id);
+        if let Err(error) = blocking(move || spans.tidy(entries_upto(applied))).await {
+            tracing::warn!(%error, "an interrupted copy of the history cannot be deleted");
+        }
         shared
-            .to_store(StrongInput::LogFiles(Arc::new(files)))
+            .to_store(StrongInput::LogFiles(shared.history.clone()))
             .await?;
         let machine = Machine::start(shared.clone(), answers, checkpoint).await?;
         let (network, journal) = (Network(shared.clone()), shared.journal.clone());
@@ -377,6 +385,7 @@ impl Tasks {
             )
         })?;
         let raft = self.raft.get_or_init(|| raft).clone();
+        self.spawn(copy_history(shared.clone()));
         self.spawn(answer_store(shared.clone(), raft.clone(), asked));
         self.running
             .spawn(Leading::new(shared.clone(), raft.clone(), proposals).run());

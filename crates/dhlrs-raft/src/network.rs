@@ -1,7 +1,7 @@
 //! Raft's calls to another member.
 
 mod notices;
-mod parts;
+pub(crate) mod parts;
 
 use std::sync::Arc;
 

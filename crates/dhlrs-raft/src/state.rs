@@ -2,6 +2,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod checkpoints;
+pub(crate) mod history;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -21,6 +22,7 @@ use crate::policy::rollbacks::Rollbacks;
 use crate::protocol::raft_config::{MemberId, Membership};
 use crate::state::calls::Links;
 use crate::state::checkpoints::Checkpoints;
+use crate::state::history::History;
 use crate::timers::{Stopwatch, Timers};
 
 pub(crate) struct Shared {
@@ -31,6 +33,7 @@ pub(crate) struct Shared {
     pub(crate) inputs: mpsc::Sender<(StoreName, MemberInput)>,
     pub(crate) journal: Journal,
     pub(crate) checkpoints: Checkpoints,
+    pub(crate) history: Arc<History>,
     pub(crate) links: Mutex<Links>,
     pub(crate) applied: watch::Sender<Applied>,
     /// The leader whose append was accepted last, and when. `None`: no append has been accepted.
@@ -86,6 +89,7 @@ impl Shared {
             id: journal.member().id,
             may_found: AtomicBool::new(!options.awaits_discovery),
             timers: Timers(options.election_timeout),
+            history: Arc::new(History::new(journal.clone(), store.clone())),
             options,
             store,
             inputs,

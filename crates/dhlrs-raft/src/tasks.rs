@@ -2,6 +2,7 @@
 
 pub(crate) mod call_server;
 pub(crate) mod departure;
+pub(crate) mod history_copy;
 pub(crate) mod leadership;
 pub(crate) mod read_barrier;
 pub(crate) mod upkeep;

@@ -1,6 +1,7 @@
 //! The data directory of a node: format, lock, and a log for each store.
 
-mod backup;
+pub(crate) mod backup;
+pub(crate) mod backup_writer;
 mod walk;
 
 use std::io;

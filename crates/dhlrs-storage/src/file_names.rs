@@ -6,6 +6,9 @@ pub const FORMAT: &str = "FORMAT";
 pub const LOCK: &str = "LOCK";
 /// The node's key.
 pub const IDENTITY: &str = "identity";
+/// The public key of a node that a backup without [`IDENTITY`] was taken from. It stays after a restore, because the logs of
+/// replicas cannot be read without it.
+pub const FIRST_KEY: &str = "first-key";
 /// The names of the node's neighbours.
 pub const NAMES: &str = "names";
 /// The file that records the last contact with each replica.
@@ -47,8 +50,9 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 11] = [
+pub const NODE_FILES: [&str; 12] = [
     IDENTITY,
+    FIRST_KEY,
     NAMES,
     ROSTER,
     JOINED,

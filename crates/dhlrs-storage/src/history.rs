@@ -17,6 +17,7 @@ use dhlrs_blob::BlobHash;
 
 use crate::blobs::files;
 use crate::checkpoint::CheckpointReader;
+use crate::copies::{CopiedSpan, Copies};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::file_names::BLOBS;
 use crate::log::make_dir;
@@ -80,6 +81,10 @@ impl<V: Vfs> KeptHistory<V> {
 
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    pub const fn vfs(&self) -> &V {
+        &self.vfs
     }
 
     /// Lists the files that currently exist.
@@ -252,12 +257,21 @@ impl<V: Vfs> LogHistory<V> {
 
     /// Returns the total size of the kept files.
     pub fn kept_bytes(&self) -> Result<u64, StorageError> {
-        Ok(self.bytes_of(&self.kept_files()?))
+        let mut all = self.kept_files()?;
+        for span in self.copies().list()? {
+            all.extend(files(&self.vfs, &span.dir)?);
+        }
+        Ok(self.bytes_of(&all))
     }
 
     /// Whether `history` has files, which only [`trim`](Self::trim) deletes.
     pub fn has_requested_history(&self) -> Result<bool, StorageError> {
-        Ok(!files(&self.vfs, &self.dir.join(HISTORY))?.is_empty())
+        let has_span = self.copies().list()?.iter().any(CopiedSpan::is_retained);
+        Ok(has_span || !files(&self.vfs, &self.dir.join(HISTORY))?.is_empty())
+    }
+
+    fn copies(&self) -> Copies<V> {
+        Copies::new(self.vfs.clone(), self.dir.clone())
     }
 
     fn bytes_of<'a>(&self, paths: impl IntoIterator<Item = &'a PathBuf>) -> u64 {
@@ -272,6 +286,11 @@ impl<V: Vfs> LogHistory<V> {
         since_ms: u64,
         written_ms: impl Fn(&Path) -> Option<u64>,
     ) -> Result<(), StorageError> {
+        let mut copied = self.copies().list()?;
+        copied.retain(|span| span.written_ms < since_ms);
+        for span in copied {
+            self.copies().remove(&span.dir)?;
+        }
         let is_old = |path: &Path| written_ms(path).is_some_and(|ms| ms < since_ms);
         let is_base = |covers: &&u64| {
             self.checkpoint_ms(**covers, &written_ms)

@@ -40,6 +40,7 @@
 mod attributions;
 mod blobs;
 mod checkpoint;
+mod copies;
 mod data_dir;
 mod deferral;
 mod error;
@@ -71,7 +72,10 @@ pub use attributions::{AttributionFiles, AttributionWriter, NotedSpan, SpanFile}
 pub use blobs::{BlobInspection, BlobLimits, Blobs, PARTIAL_BLOBS_MAX, PARTIAL_IDLE_MS};
 pub use checkpoint::CheckpointChunks;
 pub use checkpoint::{CHUNK_BYTES_MAX, CheckpointWriter};
+pub use copies::{CopiedSpan, Copies, SpanFiles};
 pub use data_dir::DataDir;
+pub use data_dir::backup::BACKUP_PIECE_BYTES_MAX;
+pub use data_dir::backup_writer::BackupWriter;
 pub use data_dir::unexpanded_step;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;

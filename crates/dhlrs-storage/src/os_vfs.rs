@@ -252,6 +252,16 @@ impl Vfs for OsVfs {
         Ok(fs::metadata(path)?.len())
     }
 
+    fn written_ms(&self, path: &Path) -> Option<u64> {
+        let written = fs::metadata(path).ok()?.modified().ok()?;
+        let since = written.duration_since(std::time::UNIX_EPOCH).ok()?;
+        since.as_millis().try_into().ok()
+    }
+
+    fn discard_dir(&self, dir: &Path) {
+        let _ = self.check_writable().and_then(|()| fs::remove_dir(dir));
+    }
+
     fn counts(&self) -> VfsCounts {
         VfsCounts {
             operations: self.counters.operations.load(Relaxed),

@@ -70,6 +70,11 @@ pub(crate) fn is_segment_name(name: &str) -> bool {
     number(name, SEGMENT_SUFFIX).is_some()
 }
 
+/// Whether this is the name of a segment or a checkpoint.
+pub(crate) fn is_log_file_name(name: &str) -> bool {
+    is_segment_name(name) || number(name, CHECKPOINT_SUFFIX).is_some()
+}
+
 pub(crate) fn number(name: &str, suffix: &str) -> Option<u64> {
     let digits = name.strip_suffix(suffix)?;
     let number = digits.parse().ok()?;

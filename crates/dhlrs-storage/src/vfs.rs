@@ -109,6 +109,17 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         self.open(path)?.len_bytes()
     }
 
+    /// When a file was last written, in ms since 1970. `None`: the time is unknown.
+    fn written_ms(&self, path: &Path) -> Option<u64> {
+        let _ = path;
+        None
+    }
+
+    /// Removes an empty directory, if the file system can.
+    fn discard_dir(&self, dir: &Path) {
+        let _ = dir;
+    }
+
     /// The bytes that this process may still write on the disk of a directory. `None`: the file system does not report this.
     fn free_bytes(&self, dir: &Path) -> Option<u64> {
         let _ = dir;

@@ -136,6 +136,9 @@ pub struct Replication {
     pub keeper: Option<ControlKeeper>,
     /// Whether this replica keeps the whole history, even if other replicas compact their history.
     pub retains_all: bool,
+    /// The key with which the log has begun, if the data directory comes from a backup without a private key. `None`: the key
+    /// of the process.
+    pub first_key: Option<PublicKey>,
 }
 
 /// The configuration of the root-key node: the process that decides which authors may write, and that compacts history.
@@ -198,7 +201,14 @@ impl Replication {
             root: None,
             keeper: None,
             retains_all: false,
+            first_key: None,
         }
+    }
+
+    /// The author of the log's own events, until the log names another one.
+    pub(crate) fn first_author(&self) -> PublicKey {
+        self.first_key
+            .unwrap_or_else(|| self.keys.signer.public_key())
     }
 
     pub(crate) fn keeps_control_log(&self) -> bool {

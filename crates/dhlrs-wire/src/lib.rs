@@ -36,6 +36,7 @@
 pub mod access;
 mod attribution;
 mod backlog;
+mod backup;
 mod blob;
 mod change_log;
 mod cluster_report;
@@ -81,6 +82,7 @@ pub use backlog::{
     BacklogAction, BacklogReport, FORWARD_REPAIR, ForwardProbe, GapNotice, ProbeAnswer,
     TOPIC_REPAIR,
 };
+pub use backup::{BackupPage, BackupPiece, BackupRequest};
 pub use blob::{BlobReply, BlobRequest, PRUNED_LISTED_MAX, PrunedBlobs};
 pub use change_log::{
     ChangeLogPage, ChangeLogPager, ChangeLogRequest, ChangePosition, HistoryBound, LoggedChange,

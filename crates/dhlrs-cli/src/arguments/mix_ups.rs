@@ -17,7 +17,7 @@ pub(crate) fn note(command: &Command, json: bool) {
     match command {
         Command::Serve(args) => of_node(args, json),
         Command::Store(args) => store_name(args.store.name.as_str(), json),
-        Command::Backup(args) => unexpanded(&args.target, "folder", json),
+        Command::Backup(args) => unexpanded(args.target(), "folder", json),
         Command::Meshlog(args) => unexpanded(&args.data, "folder", json),
         _ => {}
     }

@@ -1,6 +1,6 @@
 //! `backup` and `restore`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use dhlrs::files::PastPoint;
 
@@ -10,17 +10,34 @@ use crate::values::target::PathTarget;
 
 /// Arguments of `backup`.
 #[derive(Debug, clap::Args)]
+#[command(
+    override_usage = "dhlrs backup [OPTIONS] --via <URL> <TARGET>\n       dhlrs backup [OPTIONS] <DATA> <TARGET>"
+)]
 #[non_exhaustive]
 pub struct BackupArgs {
-    /// The data directory, as given to `serve --data`; for one cluster member, DATA/CLUSTER/N
+    /// Without --via: the data directory, as given to `serve --data`; for one cluster member, DATA/CLUSTER/N
     #[arg(value_name = "DATA")]
-    pub data: PathBuf,
+    pub first: PathBuf,
     /// The directory to write the backup to; it must be new or empty
-    #[arg(value_name = "TARGET")]
-    pub target: PathBuf,
-    /// Also copies the history that `serve --keep-history` has kept, for `log --from` and `restore --from`
-    #[arg(long)]
+    #[arg(value_name = "TARGET", conflicts_with = "via")]
+    pub target: Option<PathBuf>,
+    /// Changes nothing: a backup always has the history
+    #[arg(long, hide = true)]
     pub history: bool,
+    /// The connection options.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+impl BackupArgs {
+    /// The directory to copy. `None`: the node at `--via` sends its own.
+    pub(crate) fn data(&self) -> Option<&Path> {
+        self.target.as_ref().map(|_| &*self.first)
+    }
+
+    pub(crate) fn target(&self) -> &Path {
+        self.target.as_ref().unwrap_or(&self.first)
+    }
 }
 
 /// Arguments of `restore`.

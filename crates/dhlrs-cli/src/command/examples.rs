@@ -566,11 +566,13 @@ Examples:
   dhlrs lock '//main/locks.report' --no-wait -- date";
 
 pub(super) const BACKUP: &str = "\
-The backup is itself a data directory, and includes the node's key. Start a node from it only as a
-replacement for the original node.
+The backup is itself a data directory, with the history. Start a node from it only as a replacement
+for the original node. With --via, the caller must be an admin, and the backup has no private key.
+A backup of DATA includes the node's key.
 
 Examples:
-  dhlrs backup data backups/monday";
+  dhlrs backup --via ws://127.0.0.1:7411 backups/monday
+  dhlrs backup data backups/tuesday";
 
 pub(super) const RESTORE: &str = "\
 The command makes the branch equal to its earlier state, so data added to the branch since then is

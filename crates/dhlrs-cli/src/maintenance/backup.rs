@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use dhlrs::files::{Backup, BackupReport, FileError, FileErrorKind, StorageErrorKind};
+use dhlrs::files::{
+    Backup, BackupReport, FileError, FileErrorKind, RemoteBackup, StorageErrorKind,
+};
 use serde_json::json;
 
-use crate::command::BackupArgs;
+use crate::client::Client;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::maintenance::verify::SPOOL_HINT;
 use crate::output::Output;
@@ -15,15 +17,43 @@ use crate::render::{counted, word};
 
 const NAMES_SHOWN_MAX: usize = 8;
 
-pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let target = &args.target;
+/// Copies the directory `data` of this machine.
+pub(crate) fn local(
+    data: &Path,
+    target: &Path,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
     let bar = progress_bar(None);
-    let mut backup = Backup::new(&args.data, target).progress(follow_bytes(&bar));
-    if args.history {
-        backup = backup.with_history();
-    }
-    let report = backup.run();
+    let report = Backup::new(data, target).progress(follow_bytes(&bar)).run();
     bar.finish_and_clear();
+    print(report, target, json, out)
+}
+
+/// Copies the directory of the node at `--via`.
+pub(crate) async fn remote(
+    client: &Client,
+    target: &Path,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let bar = progress_bar(None);
+    let backup = RemoteBackup::new(client.node(), client.via().clone(), target);
+    let report = backup
+        .timeout(client.timeout())
+        .progress(follow_bytes(&bar))
+        .run()
+        .await;
+    bar.finish_and_clear();
+    print(report, target, json, out)
+}
+
+fn print(
+    report: Result<BackupReport, FileError>,
+    target: &Path,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
     let BackupReport {
         stores,
         bytes,
@@ -33,7 +63,6 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         missing_attachments,
         unsearched,
         has_access_file,
-        lacks_history,
         mut left_out,
         ..
     } = report.map_err(|cause| not_made(cause, target))?;
@@ -68,15 +97,6 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         })?;
     }
     remark_missing(&missing, &unsearched, json);
-    if lacks_history {
-        let message = "the backup lacks the history that `serve --keep-history` has kept";
-        remark(
-            "history_left_out",
-            message,
-            "add --history to include it",
-            json,
-        );
-    }
     if !left_out.is_empty() {
         left_out.truncate(NAMES_SHOWN_MAX);
         let message = format!(

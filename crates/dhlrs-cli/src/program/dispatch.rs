@@ -44,7 +44,9 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Cluster(ClusterArgs {
             action: ClusterAction::Recover { dir },
         }) => recover::recover(&dir, json, &mut out)?,
-        Command::Backup(args) => backup::backup(&args, json, &mut out)?,
+        Command::Backup(ref args) if let Some(data) = args.data() => {
+            backup::local(data, args.target(), json, &mut out)?
+        }
         Command::Log(ref args) if let Some(dir) = &args.from => {
             check_queries(&command)?;
             history::log_of_files(dir, args, json, &mut out)?
@@ -200,6 +202,7 @@ async fn run(
         Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
         Command::Set(args) => set::set(client, args, json, out).await,
         Command::Expire(args) => expiry::expire(client, &args, json, out).await,
+        Command::Backup(args) => backup::remote(client, args.target(), json, out).await,
         Command::Restore(args) => restore::restore(client, args, json, out).await,
         Command::Add(args) => add::add(client, args, json, out).await,
         Command::Append(args) => add::append(client, args, json, out).await,
@@ -249,7 +252,6 @@ async fn run(
         | Command::Key(_)
         | Command::Setup(_)
         | Command::Verify(_)
-        | Command::Backup(_)
         | Command::Lock(_)
         | Command::Version { .. }
         | Command::Completions { .. } => Ok(Exit::Done),

@@ -23,7 +23,7 @@ const WHOLE_HISTORY_HINT: &str = "`dhlrs log '//STORE'` shows the whole history 
 const KEEP_HISTORY_HINT: &str = "to keep 30 days of history, run the node with `serve --keep-history 30d`; in a \
  cluster, an older member may have more history";
 const BACKUP_HISTORY_HINT: &str =
-    "`backup --history` includes the history retained by `serve --keep-history`";
+    "a backup has the history that its node had; `serve --keep-history` keeps more";
 
 pub(crate) async fn log(
     client: &Client,

@@ -3,6 +3,7 @@
 mod content;
 mod older_copies;
 mod reactions;
+mod remote;
 mod under_load;
 
 use std::{

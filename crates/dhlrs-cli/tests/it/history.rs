@@ -174,7 +174,7 @@ fn a_replica_lists_the_events_of_a_pattern_also_from_a_backup() {
 }
 
 #[test]
-fn only_a_backup_with_history_has_the_changes_before_its_checkpoints() {
+fn a_backup_has_the_changes_before_its_checkpoints() {
     let host = Host::with("--keep-history 1d");
     host.run("dhlrs set //main/limit 1 --reason first").ok();
     until("the first log file is in the history", || {
@@ -186,10 +186,8 @@ fn only_a_backup_with_history_has_the_changes_before_its_checkpoints() {
         host.world.path("data/stores/main/history").exists()
     });
     host.run("dhlrs set //main/limit 2").ok();
-    says(&host.run("dhlrs backup data plain"), 0, &["add --history"]);
-    let copied = host.run("dhlrs backup data whole --history; dhlrs verify whole");
-    assert!(!copied.err.contains("--history"), "{}", copied.err);
-    copied.ok();
+    host.run("dhlrs backup data whole; dhlrs verify whole; dhlrs backup --via $DHLRS_URL remote --history")
+        .ok();
     let whole = host.run("dhlrs log //main/limit --from whole");
     assert_eq!(whole.err, "");
     assert_eq!(
@@ -198,7 +196,9 @@ fn only_a_backup_with_history_has_the_changes_before_its_checkpoints() {
     );
     assert_eq!(columns(&whole.out, '\t', &[5]), ["1 -> 2", "- -> 1"]);
     assert!(whole.out.lines().all(|line| line.contains("# loopback:")));
-    let plain = host.run("dhlrs log //main/limit --from plain");
-    says(&plain, 0, &["complete from revision", "backup --history"]);
-    assert_eq!(columns(&plain.out, '\t', &[5]), ["1 -> 2"]);
+    let remote = host.run("dhlrs log //main/limit --from remote");
+    assert_eq!(remote.ok(), whole.out);
+    let cut = host.run("rm -r whole/stores/main/history; dhlrs log //main/limit --from whole");
+    says(&cut, 0, &["complete from revision"]);
+    assert_eq!(columns(&cut.out, '\t', &[5]), ["1 -> 2"]);
 }

@@ -40,7 +40,11 @@ impl Readiness {
             Self::LogFailing
         } else if !status.leads && status.leader.is_none() {
             Self::NoLeader
-        } else if status.has_incarnation && status.is_current && status.is_settled {
+        } else if status.has_incarnation
+            && status.is_current
+            && status.is_settled
+            && !status.copies_history
+        {
             Self::Ready
         } else {
             Self::Starting

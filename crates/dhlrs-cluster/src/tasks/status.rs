@@ -117,6 +117,7 @@ fn summary(process: &Process, status: &MemberStatus) -> String {
             "catching up, at entry {} of {}",
             status.applied, status.committed
         ),
+        None if status.copies_history && status.is_current => "copying the history".to_owned(),
         None if status.voters > 0 && alive * 2 <= status.voters => format!(
             "{alive} of {of}, needs {} more; if they are lost, see dhlrs cluster recover",
             status.voters / 2 + 1 - alive

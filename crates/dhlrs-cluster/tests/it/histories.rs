@@ -1,11 +1,12 @@
 //! The law of the history: in an owned and in a strong store, it equals what a watch saw.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use dhlrs_bag::{ChangeKind, Shown};
 use dhlrs_node::{ChangeLog, Node, StoreHandle, StoreLimits, StoreOptions, WatchEvent};
 use dhlrs_process_testkit::Random;
-use dhlrs_storage::{MemoryVfs, Survival};
+use dhlrs_storage::{MemoryVfs, Survival, Vfs};
 use dhlrs_wire::access::{Principal, PrincipalKind};
 use dhlrs_wire::{LoggedChange, RefusalKind};
 
@@ -222,7 +223,6 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
         let mut lab = Lab::with(|config| config.checkpoint_bytes_min(8_000)).await;
         lab.disks.values().for_each(MemoryVfs::keep_history);
         let mut witness = Witness::new(seed);
-        let mut has_snapshot = false;
         for round in 0..12 {
             let away = lab.by_role()[round % 2];
             lab.crash(away, Survival::SyncedOnly).await;
@@ -241,19 +241,100 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
             }
             for at in 0..3 {
                 let missing = witness.check(&lab[at].store()).await;
-                assert!(
-                    missing < witness.last_revision,
-                    "seed {seed}, round {round}, member {at}"
-                );
-                has_snapshot |= round >= 3 && at == away && missing > 0;
-                assert!(round > 0 || missing == 0, "seed {seed}, member {at}");
+                assert_eq!(missing, 0, "seed {seed}, round {round}, member {at}");
             }
-            if has_snapshot {
+            if spans(&lab.disks[&away]) > 0 {
                 break;
             }
         }
-        assert!(has_snapshot, "seed {seed}");
+        assert!(
+            lab.disks.values().any(|disk| spans(disk) > 0),
+            "seed {seed}"
+        );
     }
+}
+
+/// The number of spans that a member has copied, or is copying.
+fn spans(disk: &MemoryVfs) -> usize {
+    let kept = disk.list("data/shop/1/stores/shop/history".as_ref());
+    kept.iter().flatten().filter(|entry| entry.is_dir).count()
+}
+
+/// Returns in the middle of a copy, which takes no time on the paused clock.
+async fn await_spans(disk: &MemoryVfs, count: usize) {
+    soon(async {
+        while spans(disk) < count {
+            tokio::time::advance(Duration::from_micros(20)).await;
+        }
+    })
+    .await;
+}
+
+/// A cluster whose history has many checkpoints.
+async fn worn(witness: &mut Witness) -> Lab {
+    let lab = Lab::with(|config| config.checkpoint_bytes_min(2_000)).await;
+    lab.disks.values().for_each(MemoryVfs::keep_history);
+    for _ in 0..150 {
+        witness.write(&lab[0].store()).await;
+        wait_ms(20).await;
+    }
+    lab
+}
+
+async fn replace_disk(lab: &mut Lab, at: usize) {
+    lab.crash(at, Survival::SyncedOnly).await;
+    let disk = MemoryVfs::new();
+    disk.keep_history();
+    lab.disks.insert(at, disk);
+    lab.start(at).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_history_outlives_every_disk_twice() {
+    let mut witness = Witness::new(1);
+    let mut lab = worn(&mut witness).await;
+    for at in [0, 1, 2, 0, 1, 2] {
+        replace_disk(&mut lab, at).await;
+        lab.ready().await;
+        assert_eq!(witness.check(&lab[at].store()).await, 0, "member {at}");
+        for _ in 0..30 {
+            witness.write(&lab[at].store()).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_the_history_goes_on_after_a_power_cut_and_an_election() {
+    let mut witness = Witness::new(2);
+    let mut lab = worn(&mut witness).await;
+    let [leader, new, _] = lab.by_role();
+    replace_disk(&mut lab, new).await;
+    await_spans(&lab.disks[&new], 2).await;
+    assert!(!lab[new].readiness().is_ready());
+    lab.crash(new, Survival::SyncedOnly).await;
+    let before = spans(&lab.disks[&new]);
+    lab.start(new).await;
+    await_spans(&lab.disks[&new], before + 1).await;
+    lab.crash(leader, Survival::SyncedOnly).await;
+    lab.start(leader).await;
+    lab.ready().await;
+    assert!(spans(&lab.disks[&new]) > before + 1);
+    assert_eq!(witness.check(&lab[new].store()).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_member_is_ready_at_once_if_no_member_has_a_history() {
+    let mut lab = Lab::with(|config| config.checkpoint_bytes_min(2_000)).await;
+    let mut witness = Witness::new(3);
+    for _ in 0..150 {
+        witness.write(&lab[0].store()).await;
+        wait_ms(20).await;
+    }
+    let began = tokio::time::Instant::now();
+    replace_disk(&mut lab, 1).await;
+    lab.ready().await;
+    assert!(began.elapsed() < Duration::from_secs(20));
+    assert!(witness.check(&lab[1].store()).await > 0);
 }
 
 #[tokio::test]

@@ -8,19 +8,17 @@ pub(crate) mod replacement;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use dhlrs_identity::Ed25519Verifier;
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_storage::file_names::{BLOBS, FORMAT, OLD, UNCOMPARED};
 use dhlrs_storage::{DataDir, LogPosition, OsVfs, Recovered, Vfs};
-use dhlrs_store::{Keys, OldCopy, PastReader, ReturnProgress, Store};
+use dhlrs_store::{OldCopy, PastReader, ReturnProgress, Store};
 use dhlrs_wire::ProblemKind;
 
 use crate::api::node_handle::NodeHandle;
-use crate::config::identity::Identity;
+use crate::config::first_key::reading_keys;
 use crate::error::{NodeError, NodeErrorKind};
 
 /// The interval at which the progress of the comparisons is polled.
@@ -157,10 +155,8 @@ fn note_compared(store: &StoreName, paths: &[PathBuf]) -> Result<(), NodeError> 
 /// Reads a whole log. `None`: the store is not a replica.
 fn read(data: &DataDir<OsVfs>, store: &StoreName) -> Result<Option<OldCopy>, NodeError> {
     let folder = data.store_dir(store.as_str())?;
-    let keys = Keys {
-        signer: Arc::new(Identity::load_or_create(data.identity_path())?.signer()),
-        verifier: Arc::new(Ed25519Verifier),
-    };
+    let keys = reading_keys(data.dir())?;
+    let keys = keys.ok_or_else(|| failed_at(&folder)(io::Error::other("its key is missing")))?;
     let node = "old/main".parse().map_err(failed_at(&folder))?;
     let mut reader = PastReader::of_whole_log(&StoreAddress::new(node, store.clone()), keys);
     let history = data.history(store.as_str())?;

@@ -26,6 +26,10 @@ impl DiskUsage {
         }
     }
 
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Returns the free bytes on the disk, or `None` if the system does not report them. Blocks.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         free_bytes(&self.dir)

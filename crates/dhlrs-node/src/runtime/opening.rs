@@ -6,10 +6,11 @@ use dhlrs_engine::Input;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
-
+use dhlrs_storage::file_names::FIRST_KEY;
 use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::config::first_key::key_in;
 use crate::config::outlets::{topic_name, topic_options};
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::StoreOptions;
@@ -88,6 +89,9 @@ impl Driver {
         replication.root = options.root.or(own_root);
         replication.keeper = opener.keeper.clone();
         replication.retains_all = options.retains_all;
+        if let Some(identity) = durable.map(DataDirectory::identity_path) {
+            replication.first_key = key_in(&identity.with_file_name(FIRST_KEY))?;
+        }
         config.replication = Some(replication.clone());
         let store_id = config.store_id();
         config.logged = durable.is_some();

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use dhlrs_path::StoreName;
 use dhlrs_storage::{CheckpointChunks, DataDir, KeptHistory, Log, LogPosition, StorageError, Vfs};
-use dhlrs_store::{LogSource, RAFT_LOG_MARK};
+use dhlrs_store::RAFT_LOG_MARK;
 use tokio::time::Instant;
 
 use crate::disk::floor::Floor;
-use crate::disk::history::member_log_source;
+use crate::disk::spans::{MemberHistory, Spans};
 use crate::error::{RaftError, RaftErrorKind};
 use crate::mutex::lock;
 use crate::protocol::format::{Record, decode};
@@ -44,8 +44,8 @@ pub(crate) trait Files: Send + Sync {
     /// Reads the chunks of the image in a checkpoint.
     fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError>;
 
-    /// Returns a reader of the log and of its kept history.
-    fn source(&self, store: StoreName) -> Arc<dyn LogSource>;
+    /// Returns the log with its kept and copied history.
+    fn spans(&self, store: StoreName) -> Arc<dyn Spans>;
 
     /// Ends the writes in progress, and unlocks the directory. Later writes fail.
     fn release(&self);
@@ -145,9 +145,12 @@ impl<V: Vfs> Files for OpenFiles<V> {
         Ok(Box::new(chunks.map(|chunk| Ok(chunk?))))
     }
 
-    fn source(&self, store: StoreName) -> Arc<dyn LogSource> {
+    fn spans(&self, store: StoreName) -> Arc<dyn Spans> {
         let dir = lock(&self.log).dir().to_owned();
-        member_log_source(KeptHistory::new(self.vfs.clone(), dir), store)
+        Arc::new(MemberHistory::new(
+            &KeptHistory::new(self.vfs.clone(), dir),
+            store,
+        ))
     }
 
     fn release(&self) {

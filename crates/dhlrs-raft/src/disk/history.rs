@@ -1,71 +1,68 @@
 //! Reads the committed groups of a member's log and of its kept history, beside the running member.
 
-use std::fmt;
-use std::sync::Arc;
-use std::time::Duration;
-
 use dhlrs_path::StoreName;
-use dhlrs_storage::{KeptHistory, LogHistory, LogPosition, Recovered, Vfs};
-use dhlrs_store::{LogPiece, LogSource};
+use dhlrs_storage::{KeptHistory, LogPosition, Recovered, Vfs};
+use dhlrs_store::LogPiece;
 use openraft::EntryPayload;
-use tokio::sync::oneshot::error::TryRecvError;
 
-use crate::disk::journal::Journal;
 use crate::disk::log::MemberReading;
 use crate::error::RaftError;
 use crate::protocol::raft_config::{Entry, LogId};
 
-const FLUSH_POLL_TIME: Duration = Duration::from_millis(1);
-const FLUSH_POLLS_MAX: u32 = 5_000;
-
-/// Returns a reader of the files of a member's store. It passes on the last commit group of the log even if that group is
-/// not committed.
-pub fn member_log_source<V: Vfs>(files: KeptHistory<V>, store: StoreName) -> Arc<dyn LogSource> {
-    Arc::new(MemberFiles { files, store })
-}
-
+/// The files of one log: the member's own, or a span that it has copied.
 #[derive(Debug)]
 pub(crate) struct MemberFiles<V> {
     pub(crate) files: KeptHistory<V>,
     pub(crate) store: StoreName,
 }
 
-/// The files of a running member, which may have applied entries that are not in them yet.
-pub(crate) struct FlushedFiles {
-    journal: Journal,
-    files: Arc<dyn LogSource>,
-}
-
-impl<V: Vfs> LogSource for MemberFiles<V> {
-    fn beginnings(&self) -> Result<Vec<u64>, String> {
-        let all = self.files.open().and_then(|history| history.beginnings());
-        let all = all.map_err(|error| RaftError::from(error).to_string())?;
-        Ok(all.into_iter().map(LogPosition::get).collect())
-    }
-
-    fn read(
-        &self,
-        from: u64,
-        until: u64,
-        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
-    ) -> Result<(), String> {
-        self.read_committed(LogPosition::new(from), LogPosition::new(until), take)
-            .map_err(|error| error.to_string())
-    }
-}
-
 impl<V: Vfs> MemberFiles<V> {
+    /// Passes on the checkpoint at the first position, and the groups up to the second one, among the first `entries_max`
+    /// entries. If `committed` is given, the last group counts only if the log has that entry.
     pub(crate) fn read_committed(
         &self,
-        from: LogPosition,
-        until: LogPosition,
+        batches: (LogPosition, LogPosition),
+        entries_max: u64,
+        committed: Option<LogId>,
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> Result<(), RaftError> {
-        let history = self.files.open()?;
+        if let Some(mut reading) = self.read(batches, entries_max, take)? {
+            let last = committed.or(reading.content.last_id());
+            pass_on(&mut reading, last, take);
+        }
+        Ok(())
+    }
+
+    /// Reads the log to its end, and returns the last entry before any missing one.
+    pub(crate) fn reach(&self, from: LogPosition) -> Result<Option<LogId>, RaftError> {
+        let reading = self.read((from, LogPosition::new(u64::MAX)), u64::MAX, &mut |_| true)?;
+        let reading = reading.unwrap_or_default();
+        let last = reading.entries().last().map(|entry| entry.log_id);
+        Ok(last.or(reading.content.purged))
+    }
+
+    /// Returns the last entry that a checkpoint has applied.
+    pub(crate) fn applied_at(&self, covers: LogPosition) -> Result<Option<LogId>, RaftError> {
+        let mut reading = MemberReading::default();
+        self.files.open()?.read(covers, covers, |piece| {
+            reading.push(self.files.dir(), &self.store, covers, piece)?;
+            Ok::<_, RaftError>(reading.content.purged.is_none())
+        })?;
+        Ok(reading.content.purged)
+    }
+
+    /// Passes on all groups but the last, and returns the rest. `None`: `take` wants no more.
+    fn read(
+        &self,
+        (from, until): (LogPosition, LogPosition),
+        entries_max: u64,
+        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
+    ) -> Result<Option<MemberReading>, RaftError> {
         let (mut reading, mut goes_on) = (MemberReading::default(), true);
-        history.read(from, until, |piece| {
+        self.files.open()?.read(from, until, |piece| {
             let is_batch = matches!(piece, Recovered::Batch { .. });
             reading.push(self.files.dir(), &self.store, from, piece)?;
+            reading.content.entries.cut_from(entries_max);
             goes_on = reading
                 .take_image()
                 .iter()
@@ -73,29 +70,7 @@ impl<V: Vfs> MemberFiles<V> {
                 && (!is_batch || pass_on(&mut reading, None, take));
             Ok::<_, RaftError>(goes_on)
         })?;
-        if !goes_on {
-            return Ok(());
-        }
-        let last = match until.get() {
-            u64::MAX => reading.content.last_id(),
-            _ => self.applied_at(&history, until)?,
-        };
-        pass_on(&mut reading, last, take);
-        Ok(())
-    }
-
-    /// Returns the last entry that a checkpoint has applied.
-    pub(crate) fn applied_at(
-        &self,
-        history: &LogHistory<V>,
-        covers: LogPosition,
-    ) -> Result<Option<LogId>, RaftError> {
-        let mut reading = MemberReading::default();
-        history.read(covers, covers, |piece| {
-            reading.push(self.files.dir(), &self.store, covers, piece)?;
-            Ok::<_, RaftError>(reading.content.purged.is_none())
-        })?;
-        Ok(reading.content.purged)
+        Ok(goes_on.then_some(reading))
     }
 }
 
@@ -124,46 +99,6 @@ fn pass_on(
         reading.content.purge(last);
     }
     wants_more
-}
-
-impl FlushedFiles {
-    pub(crate) fn new(journal: Journal, store: StoreName) -> Self {
-        let files = journal.files.source(store);
-        Self { journal, files }
-    }
-}
-
-impl LogSource for FlushedFiles {
-    fn beginnings(&self) -> Result<Vec<u64>, String> {
-        if let Some(why) = self.journal.failure() {
-            return Err(why);
-        }
-        // A blocking wait would never end if the member has stopped.
-        let mut flushed = self.journal.begin_flush();
-        for _ in 0..FLUSH_POLLS_MAX {
-            match flushed.try_recv() {
-                Ok(_) => return self.files.beginnings(),
-                Err(TryRecvError::Empty) => std::thread::sleep(FLUSH_POLL_TIME),
-                Err(TryRecvError::Closed) => break,
-            }
-        }
-        Err("this member has not written its newest changes to disk".to_owned())
-    }
-
-    fn read(
-        &self,
-        from: u64,
-        until: u64,
-        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
-    ) -> Result<(), String> {
-        self.files.read(from, until, take)
-    }
-}
-
-impl fmt::Debug for FlushedFiles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.files.fmt(f)
-    }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use dhlrs_store::MemoryPressure;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::format::{MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, encode};
+use crate::protocol::history::{HistoryAnswer, HistoryCall};
 use crate::protocol::raft_config::{GroupId, MemberId};
 
 /// The version of the messages.
@@ -156,6 +157,14 @@ pub(crate) enum Call {
         bytes: Bytes,
         is_last: bool,
     },
+    History(HistoryCall),
+}
+
+impl Call {
+    /// Whether Raft's own calls go first.
+    pub(crate) const fn is_minor(&self) -> bool {
+        matches!(self, Self::Application(_) | Self::History(_))
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -175,6 +184,7 @@ pub(crate) enum Answer {
     },
     Index(u64),
     Application(Bytes),
+    History(HistoryAnswer),
 }
 
 #[cfg(test)]

@@ -35,6 +35,8 @@ pub struct MemberStatus {
     pub is_settled: bool,
     /// Whether the local replica keeps up with the commits of the leader.
     pub is_current: bool,
+    /// Whether the member is copying the history that a snapshot has skipped.
+    pub copies_history: bool,
     /// The index of the last entry that the local replica has applied.
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
@@ -106,6 +108,7 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
     let wants_no_vote = links.local.as_ref().is_some_and(MemberInfo::is_leaving);
     MemberStatus {
         is_current,
+        copies_history: shared.history.is_lacking(),
         applied: applied.index.unwrap_or(0),
         committed,
         snapshot_bytes: chunks.map(|chunk| chunk.len() as u64).sum(),

@@ -158,7 +158,7 @@ impl Shared {
         call: Call,
         time_max: Option<Duration>,
     ) -> Result<Answer, CallError> {
-        let is_minor = matches!(call, Call::Application(_));
+        let is_minor = call.is_minor();
         let group = self.journal.member().group;
         let takes_part = is_minor || self.journal.failure().is_none();
         let group = group

@@ -56,13 +56,15 @@ pub(crate) fn lacks_room(shared: &Shared) -> bool {
 }
 
 fn spare_bytes(shared: &Shared) -> u64 {
-    let (shards, free_bytes) = (
-        shared.journal.member().shards,
-        shared.journal.files.free_bytes(),
-    );
+    let free_bytes = shared.journal.files.free_bytes();
+    free_bytes.map_or(u64::MAX, |free| free.saturating_sub(needed_bytes(shared)))
+}
+
+/// The free space that the next checkpoints of all shards may need.
+pub(crate) fn needed_bytes(shared: &Shared) -> u64 {
+    let shards = shared.journal.member().shards;
     let state = lock(&shared.checkpoints.state);
-    let needed = (state.newest_bytes() + state.bytes_since) * u64::from(shards) + RESERVE_BYTES;
-    free_bytes.map_or(u64::MAX, |free| free.saturating_sub(needed))
+    (state.newest_bytes() + state.bytes_since) * u64::from(shards) + RESERVE_BYTES
 }
 
 /// Returns the log's share of the memory limit, if the log exceeds it.

@@ -19,6 +19,7 @@ use crate::protocol::raft_config::{
     GroupId, MemberId, Snapshot, SnapshotData, Ticket, Types, Vote,
 };
 use crate::state::Shared;
+use crate::tasks::history_copy;
 use crate::tasks::read_barrier::read_index;
 
 /// The maximum number of Raft calls served concurrently.
@@ -146,7 +147,7 @@ impl Serving {
 
     /// Answers a call in a task of its own. `None`: the call is refused.
     fn serve(&mut self, link: u64, number: u64, from: MemberId, call: Option<Call>) {
-        let is_minor = matches!(call, Some(Call::Application(_)));
+        let is_minor = call.as_ref().is_some_and(Call::is_minor);
         let (tasks, tasks_max) = match is_minor {
             true => (&mut self.application_calls, APPLICATION_CALLS_MAX),
             false => (&mut self.raft_calls, RAFT_CALLS_MAX),
@@ -306,6 +307,7 @@ async fn execute(
             Answer::Done
         }
         Call::ReadIndex => Answer::Index(read_index(shared, raft).await?),
+        Call::History(call) => history_copy::answer(shared, call).await?,
         Call::Application(_) | Call::Part { .. } => return None,
     })
 }

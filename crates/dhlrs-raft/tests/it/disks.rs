@@ -269,7 +269,7 @@ fn a_rolled_back_member_can_be_verified_backed_up_and_recovered() {
         let disk = &group.disks[&back];
         let open = |path| DataDir::open_existing(disk.clone(), path).unwrap();
         open("data")
-            .back_up("backup".as_ref(), &[], false, &mut |_| {})
+            .back_up("backup".as_ref(), &[], &mut |_| {})
             .unwrap();
         for path in ["data", "backup"] {
             assert!(

@@ -1,4 +1,4 @@
-//! Copies a data directory while another process writes to it.
+//! Reads the files of a backup from a data directory, while another process writes to it.
 //!
 //! Log files only grow, and a deleted file stays readable while it is open. So if the directory
 //! listing does not change while the files are opened, they form a crash-consistent log.
@@ -7,58 +7,66 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{DataDir, format_text, make_dirs, sync_names};
+use super::DataDir;
+use super::backup_writer::BackupWriter;
 use crate::blobs::files;
+use crate::copies::Copies;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::file_names::{
-    ACCESS_BACKUP, ACCESS_COPY, ATTRIBUTIONS, BLOBS, FORMAT, SPOOL, STORES, UNCOMPARED,
+    ACCESS_BACKUP, ACCESS_COPY, ATTRIBUTIONS, BLOBS, FORMAT, SPOOL, UNCOMPARED,
 };
-use crate::history::{HISTORY, removed_ms, unless_missing};
-use crate::inspection::inspect;
+use crate::history::{KEPT_FOLDERS, removed_ms, unless_missing};
 use crate::newest::{self, Marker};
-use crate::segment::{
-    FORMAT_VERSION, checkpoint_path, list, publish, segment_path, sync_dir, times_path,
-};
+use crate::segment::{Listing, checkpoint_path, list, segment_path, times_path};
 use crate::vfs::{Vfs, VfsFile};
 
-const COPY_BYTES: u64 = 1 << 20;
+/// The maximum size of one piece of a file.
+pub const BACKUP_PIECE_BYTES_MAX: usize = 256 << 10;
 /// The maximum number of attempts to open a log's files while the directory listing keeps changing.
 const ATTEMPTS_MAX: u32 = 100;
 
+type TakePiece<'a, E> = dyn FnMut(&Path, &[u8]) -> Result<(), E> + 'a;
+
 impl<V: Vfs> DataDir<V> {
-    /// Copies all stores, and the existing files among `names`, into `target`. The target must contain no store. The
-    /// file `FORMAT` is written last, and no node opens stores without it. A failure deletes the copied files. `copied`
-    /// is called with the size of each copied chunk.
+    /// Copies all stores, and the existing files among `names`, into `target`; see [`BackupWriter`]. `copied` is called
+    /// with the size of each copied piece.
     pub fn back_up(
         &self,
         target: &Path,
         names: &[&str],
-        with_history: bool,
         copied: &mut dyn FnMut(u64),
     ) -> Result<(), StorageError> {
-        let mut copying = Copying {
-            with_history,
-            vfs: &self.vfs,
-            made: BTreeSet::new(),
-            copied,
+        let mut writer = BackupWriter::create(self.vfs.clone(), target)?;
+        self.read_backup(names, &mut |file, bytes| {
+            copied(bytes.len() as u64);
+            writer.write(file, bytes)
+        })?;
+        writer.finish()
+    }
+
+    /// Passes all stores with their history, and the existing files among `names`, to `take`. Each call has the relative
+    /// path of a file, and its next piece. An empty file has one empty piece.
+    pub fn read_backup<E: From<StorageError>>(
+        &self,
+        names: &[&str],
+        take: &mut TakePiece<'_, E>,
+    ) -> Result<(), E> {
+        let mut reading = Reading {
+            top: self,
+            blobs: BTreeSet::new(),
+            take,
         };
-        let result = copying.all(self, target, names);
-        if result.is_err() {
-            // Delete the copied files, because the node may need the disk space. `FORMAT` sorts first, so it is deleted
-            // first.
-            for path in &copying.made {
-                let _ = self.vfs.remove(path);
-            }
-        }
-        result
+        // The top directory is read last, so that its logs contain the writes of each old replica that was compared.
+        let mut dirs = self.walk()?.into_iter().rev();
+        dirs.try_for_each(|(dir, stores)| reading.directory(&dir, &stores, names))
     }
 }
 
-struct Copying<'a, V> {
-    vfs: &'a V,
-    with_history: bool,
-    made: BTreeSet<PathBuf>,
-    copied: &'a mut dyn FnMut(u64),
+struct Reading<'a, V: Vfs, E> {
+    top: &'a DataDir<V>,
+    /// The blobs and spool files that were read.
+    blobs: BTreeSet<PathBuf>,
+    take: &'a mut TakePiece<'a, E>,
 }
 
 /// An open file, and its length when it was opened.
@@ -68,64 +76,26 @@ struct Source<F> {
     len_bytes: u64,
 }
 
-/// The files of a log at one moment, and the number of its last segment.
-type OpenLog<F> = (Vec<Source<F>>, u64);
+/// The files of a log at one moment, and their listing.
+type OpenLog<F> = (Vec<Source<F>>, Listing);
 
-impl<V: Vfs> Copying<'_, V> {
-    fn all(&mut self, top: &DataDir<V>, target: &Path, names: &[&str]) -> Result<(), StorageError> {
-        make_dirs(self.vfs, target)?;
-        // This fails if another backup is using the target directory.
-        self.vfs
-            .create_dir(&target.join(STORES))
-            .map_err(|error| StorageError::io("create", &target.join(STORES), error))?;
-        // The top directory is copied last. Its format file completes the backup, and its logs contain the writes of each old
-        // replica that was compared.
-        for (from, stores) in top.walk()?.into_iter().rev() {
-            let mut to = target.to_owned();
-            to.extend(from.dir.strip_prefix(&top.dir).into_iter().flatten());
-            self.directory(&from, &stores, &to, names)?;
-            self.made.insert(to.join(FORMAT));
-            publish(
-                self.vfs,
-                &to.join(FORMAT),
-                format_text(FORMAT_VERSION).as_bytes(),
-            )?;
-        }
-        Ok(())
-    }
-
-    fn directory(
-        &mut self,
-        from: &DataDir<V>,
-        store_names: &[String],
-        target: &Path,
-        names: &[&str],
-    ) -> Result<(), StorageError> {
-        make_dirs(self.vfs, &target.join(STORES))?;
-        let mut stores = Vec::new();
-        for store in store_names {
-            let dir = from.store_dir(store)?;
-            let to = target.join(dir.strip_prefix(&from.dir).unwrap_or(Path::new(STORES)));
-            make_dirs(self.vfs, &to)?;
-            self.files(vec![dir.join(UNCOMPARED)], &to)?;
-            stores.push((dir, to));
-        }
-        // Copy the directories both before and after the log. A blob or a spool file that a log needs can arrive just
+impl<V: Vfs, E: From<StorageError>> Reading<'_, V, E> {
+    fn directory(&mut self, from: &DataDir<V>, stores: &[String], names: &[&str]) -> Result<(), E> {
+        let stores = stores.iter().map(|store| from.store_dir(store));
+        let stores: Vec<PathBuf> = stores.collect::<Result<_, _>>()?;
+        // Read the blobs both before and after the log. A blob or a spool file that a log needs can arrive just
         // before that log is opened, or be pruned just after.
-        for step in [
-            Self::folders,
-            Self::log,
-            Self::folders,
-            Self::history,
-            Self::attributions,
-        ] {
-            stores
-                .iter()
-                .try_for_each(|(dir, to)| step(self, dir, to))?;
+        for dir in &stores {
+            self.files([dir.join(UNCOMPARED)])?;
+            self.new_blobs(dir)?;
         }
-        for (_, to) in &stores {
-            sync_dir(self.vfs, to)?;
-            sync_names(self.vfs, to, target)?;
+        let logs = stores.iter().map(|dir| self.log(dir));
+        let logs: Vec<Listing> = logs.collect::<Result<_, _>>()?;
+        for (dir, log) in stores.iter().zip(&logs) {
+            self.new_blobs(dir)?;
+            self.history(dir, log)?;
+            // Attributions are written after the log, so they are read after it.
+            self.files(files(&self.top.vfs, &dir.join(ATTRIBUTIONS))?)?;
         }
         for entry in from.list(&from.dir)? {
             let name = match entry.name.as_str() {
@@ -133,138 +103,100 @@ impl<V: Vfs> Copying<'_, V> {
                 ACCESS_COPY => ACCESS_BACKUP,
                 name => name,
             };
-            self.file_as(self.open(from.dir.join(&entry.name))?, target.join(name))?;
+            let mut source = self.open(from.dir.join(&entry.name))?;
+            source.path.set_file_name(name);
+            self.file(source)?;
         }
-        sync_dir(self.vfs, target)?;
-        sync_names(self.vfs, target, Path::new(""))
+        self.pass(&from.dir.join(FORMAT), &[])
     }
 
-    fn log(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
-        let (sources, last) = self.open_log(dir)?;
-        sources
-            .into_iter()
-            .try_for_each(|source| self.file(source, to))?;
-        let marker = Marker::backup(last).path(to);
-        self.made.insert(marker.clone());
-        publish(self.vfs, &marker, &[])?;
-        inspect(self.vfs, to, |_| {})?
-            .damaged
-            .into_iter()
-            .next()
-            .map_or(Ok(()), Err)
+    fn log(&mut self, dir: &Path) -> Result<Listing, E> {
+        let (sources, listing) = self.open_log(dir)?;
+        let Some(last) = listing.segments.last() else {
+            let detail = "this store has a directory but no log files";
+            return Err(StorageError::new(StorageErrorKind::Missing, dir, detail).into());
+        };
+        for source in sources {
+            self.file(source)?;
+        }
+        self.pass(&Marker::backup(*last).path(dir), &[])?;
+        Ok(listing)
     }
 
     fn open_log(&self, dir: &Path) -> Result<OpenLog<V::File>, StorageError> {
         for _ in 0..ATTEMPTS_MAX {
-            let listing = list(self.vfs, dir)?;
-            // The batch times are copied first, so that no entry refers to a batch that the backup lacks.
-            let paths = listing
-                .times
-                .iter()
-                .map(|first| times_path(dir, *first))
-                .chain(
-                    listing
-                        .checkpoints
-                        .iter()
-                        .map(|covers| checkpoint_path(dir, *covers)),
-                )
-                .chain(
-                    listing
-                        .segments
-                        .iter()
-                        .map(|sequence| segment_path(dir, *sequence)),
-                );
+            let listing = list(&self.top.vfs, dir)?;
+            // The batch times are opened first, so that no entry refers to a batch that the backup lacks.
+            let times = listing.times.iter().map(|first| times_path(dir, *first));
+            let checkpoints = listing.checkpoints.iter();
+            let segments = listing.segments.iter();
+            let paths = times
+                .chain(checkpoints.map(|covers| checkpoint_path(dir, *covers)))
+                .chain(segments.map(|sequence| segment_path(dir, *sequence)));
             let sources: Result<Vec<_>, _> = paths.map(|path| self.open(path)).collect();
-            if list(self.vfs, dir)? == listing {
-                let last = listing.segments.last().ok_or_else(|| {
-                    StorageError::new(
-                        StorageErrorKind::Missing,
-                        dir,
-                        "this store has a directory but no log files",
-                    )
-                })?;
-                return newest::missing(dir, &listing).map_or(Ok((sources?, *last)), Err);
+            if list(&self.top.vfs, dir)? == listing {
+                let sources = sources?;
+                return newest::missing(dir, &listing).map_or(Ok((sources, listing)), Err);
             }
         }
-        Err(StorageError::io(
-            "copy",
-            dir,
-            io::Error::other("its files keep changing"),
-        ))
+        let cause = io::Error::other("its files keep changing");
+        Err(StorageError::io("copy", dir, cause))
     }
 
-    fn folders(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
-        [BLOBS, SPOOL]
-            .iter()
-            .try_for_each(|name| self.folder(&dir.join(name), to.join(name)))
-    }
-
-    /// Copies the finished files that the target lacks. Such files never change.
-    fn folder(&mut self, dir: &Path, to: PathBuf) -> Result<(), StorageError> {
-        let is_wanted = |path: &PathBuf| {
-            path.extension().is_none()
-                && !self
-                    .made
-                    .contains(&to.join(path.file_name().unwrap_or_default()))
-        };
-        let wanted: Vec<PathBuf> = files(self.vfs, dir)?
-            .into_iter()
-            .filter(is_wanted)
-            .collect();
-        self.files(wanted, &to)
-    }
-
-    /// Copies the kept files that precede the copied log. Newer ones may have joined them since.
-    fn history(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
-        if !self.with_history {
-            return Ok(());
+    /// Reads the finished blobs and spool files that were not read yet. Such files never change.
+    fn new_blobs(&mut self, dir: &Path) -> Result<(), E> {
+        for folder in [BLOBS, SPOOL] {
+            for path in files(&self.top.vfs, &dir.join(folder))? {
+                let is_new = path.extension().is_none() && !self.blobs.contains(&path);
+                if is_new && self.files([path.clone()])? {
+                    self.blobs.insert(path);
+                }
+            }
         }
-        let history = dir.join(HISTORY);
-        let (kept, copied) = (
-            unless_missing(list(self.vfs, &history))?,
-            list(self.vfs, to)?,
-        );
-        let mut wanted = files(self.vfs, &history)?;
-        wanted.retain(|file| removed_ms(file).is_some());
-        let mut add = |kept: Vec<u64>, copied: &[u64], path: fn(&Path, u64) -> PathBuf| {
-            let earlier = kept.into_iter().filter(|own| Some(own) < copied.first());
-            wanted.extend(earlier.map(|number| path(&history, number)));
-        };
-        add(kept.checkpoints, &copied.checkpoints, checkpoint_path);
-        add(kept.segments, &copied.segments, segment_path);
-        add(kept.times, &copied.times, times_path);
-        self.files(wanted, &to.join(HISTORY))
+        Ok(())
     }
 
-    /// Attributions are written after the log, so they are copied after it.
-    fn attributions(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
-        self.files(
-            files(self.vfs, &dir.join(ATTRIBUTIONS))?,
-            &to.join(ATTRIBUTIONS),
-        )
-    }
-
-    /// Copies the files in `wanted` that still exist.
-    fn files(&mut self, wanted: Vec<PathBuf>, to: &Path) -> Result<(), StorageError> {
-        if wanted.is_empty() {
-            return Ok(());
+    /// Reads the kept files that precede the log. Newer ones may have joined them since.
+    fn history(&mut self, dir: &Path, log: &Listing) -> Result<(), E> {
+        let vfs = &self.top.vfs;
+        for folder in KEPT_FOLDERS.map(|name| dir.join(name)) {
+            let kept = unless_missing(list(vfs, &folder))?;
+            let mut wanted = files(vfs, &folder)?;
+            wanted.retain(|file| removed_ms(file).is_some());
+            let mut add = |kept: Vec<u64>, log: &[u64], path: fn(&Path, u64) -> PathBuf| {
+                let earlier = kept.into_iter().filter(|own| Some(own) < log.first());
+                wanted.extend(earlier.map(|number| path(&folder, number)));
+            };
+            add(kept.checkpoints, &log.checkpoints, checkpoint_path);
+            add(kept.segments, &log.segments, segment_path);
+            let before = log.times.first().unwrap_or(&u64::MAX);
+            add(kept.times, &[*before], times_path);
+            self.files(wanted)?;
         }
-        make_dirs(self.vfs, to)?;
+        for span in Copies::new(vfs.clone(), dir.to_owned()).list()? {
+            // The marker comes last and is deleted first, so a span that is being deleted stays incomplete.
+            let mut wanted = files(vfs, &span.dir)?;
+            wanted.retain(|file| *file != span.marker());
+            self.files(wanted.into_iter().chain([span.marker()]))?;
+        }
+        Ok(())
+    }
+
+    /// Reads the files in `wanted` that still exist. Returns whether all do.
+    fn files(&mut self, wanted: impl IntoIterator<Item = PathBuf>) -> Result<bool, E> {
+        let mut has_all = true;
         for path in wanted {
             match self.open(path) {
-                Err(error) if error.kind() == StorageErrorKind::Missing => {}
-                source => self.file(source?, to)?,
+                Err(error) if error.kind() == StorageErrorKind::Missing => has_all = false,
+                source => self.file(source?)?,
             }
         }
-        sync_dir(self.vfs, to).map(drop)
+        Ok(has_all)
     }
 
     fn open(&self, path: PathBuf) -> Result<Source<V::File>, StorageError> {
-        match self
-            .vfs
-            .open_to_read(&path)
-            .and_then(|mut file| Ok((file.len_bytes()?, file)))
-        {
+        let opened = self.top.vfs.open_to_read(&path);
+        match opened.and_then(|mut file| Ok((file.len_bytes()?, file))) {
             Ok((len_bytes, file)) => Ok(Source {
                 path,
                 file,
@@ -274,37 +206,22 @@ impl<V: Vfs> Copying<'_, V> {
         }
     }
 
-    fn file(&mut self, source: Source<V::File>, folder: &Path) -> Result<(), StorageError> {
-        let to = folder.join(source.path.file_name().unwrap_or_default());
-        self.file_as(source, to)
+    fn file(&mut self, mut source: Source<V::File>) -> Result<(), E> {
+        let not_read = |error| StorageError::io("read", &source.path, error);
+        let mut piece = Vec::new();
+        for offset in (0..source.len_bytes.max(1)).step_by(BACKUP_PIECE_BYTES_MAX) {
+            let left_bytes = source.len_bytes - offset;
+            piece.resize(left_bytes.min(BACKUP_PIECE_BYTES_MAX as u64) as usize, 0);
+            if source.file.read_at(offset, &mut piece).map_err(not_read)? < piece.len() {
+                let cause = "the node restarted and truncated the file while it was being copied";
+                return Err(not_read(io::Error::other(cause)).into());
+            }
+            self.pass(&source.path, &piece)?;
+        }
+        Ok(())
     }
 
-    fn file_as(
-        &mut self,
-        Source {
-            path,
-            mut file,
-            len_bytes,
-        }: Source<V::File>,
-        to: PathBuf,
-    ) -> Result<(), StorageError> {
-        let (not_read, not_written) = (
-            |error| StorageError::io("read", &path, error),
-            |error| StorageError::io("write", &to, error),
-        );
-        self.made.insert(to.clone());
-        let mut copy = self.vfs.create_private(&to).map_err(not_written)?;
-        let mut piece = Vec::new();
-        for offset in (0..len_bytes).step_by(COPY_BYTES as usize) {
-            piece.resize((len_bytes - offset).min(COPY_BYTES) as usize, 0);
-            if file.read_at(offset, &mut piece).map_err(not_read)? < piece.len() {
-                return Err(not_read(io::Error::other(
-                    "the node restarted and truncated the file while it was being copied",
-                )));
-            }
-            copy.append(&piece).map_err(not_written)?;
-            (self.copied)(piece.len() as u64);
-        }
-        copy.sync().map_err(not_written)
+    fn pass(&mut self, file: &Path, piece: &[u8]) -> Result<(), E> {
+        (self.take)(file.strip_prefix(&self.top.dir).unwrap_or(file), piece)
     }
 }

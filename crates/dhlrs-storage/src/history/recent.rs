@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::{LogHistory, RECENT, unless_missing};
+use crate::blobs::files;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::position::LogPosition;
 use crate::reader::Found;
@@ -35,12 +36,42 @@ pub struct Period {
     checkpoint: Option<PathBuf>,
     log: Vec<PathBuf>,
     from: u64,
+    /// The directory of a span that was copied from another member. `None`: the period is part of this log.
+    copied: Option<PathBuf>,
 }
 
 impl<V: Vfs> LogHistory<V> {
     /// Returns the periods of the recent history, the oldest first, and deletes its files that no replay can use.
     /// `written_ms` gives the time of a file's last write.
     pub fn recent_periods(
+        &self,
+        written_ms: impl Fn(&Path) -> Option<u64>,
+    ) -> Result<Vec<Period>, StorageError> {
+        let (mut periods, mut next) = (self.own_periods(written_ms)?, 0);
+        for span in self.copies().list()? {
+            if span.is_retained() {
+                continue;
+            }
+            let is_checkpoint =
+                |file: &PathBuf| file.extension().is_some_and(|own| own == "checkpoint");
+            let files = files(&self.vfs, &span.dir)?.into_iter();
+            let (checkpoint, log): (Vec<_>, Vec<_>) = files.partition(is_checkpoint);
+            let is_earlier = |own: &&Period| own.end_ms.is_some_and(|ms| ms < span.written_ms);
+            next += periods[next..].iter().take_while(is_earlier).count();
+            let period = Period {
+                checkpoint_bytes: self.bytes_of(&checkpoint),
+                log_bytes: self.bytes_of(&log),
+                end_ms: Some(span.written_ms),
+                copied: Some(span.dir),
+                ..Period::default()
+            };
+            periods.insert(next, period);
+            next += 1;
+        }
+        Ok(periods)
+    }
+
+    fn own_periods(
         &self,
         written_ms: impl Fn(&Path) -> Option<u64>,
     ) -> Result<Vec<Period>, StorageError> {
@@ -121,6 +152,9 @@ impl<V: Vfs> LogHistory<V> {
     }
 
     pub fn remove_period(&self, period: &Period) -> Result<(), StorageError> {
+        if let Some(dir) = &period.copied {
+            return self.copies().remove(dir);
+        }
         self.remove_files(period.checkpoint.iter().chain(&period.log))
     }
 
@@ -166,11 +200,14 @@ impl<V: Vfs> LogHistory<V> {
         Ok(reader.expected() - 1)
     }
 
-    /// Returns the checkpoints' positions, and the number of the first log file. If both stay the same, so does the oldest state.
+    /// Returns the positions of the checkpoints and copied spans, and the number of the first log file. If these stay the same,
+    /// so does the oldest state.
     #[must_use]
     pub fn outline(&self) -> (Vec<u64>, Option<u64>) {
+        let copied = self.copies().list().unwrap_or_default();
+        let starts = copied.iter().map(|span| span.entries.start);
         (
-            self.listing.checkpoints.clone(),
+            starts.chain(self.listing.checkpoints.clone()).collect(),
             self.listing.segments.first().copied(),
         )
     }

@@ -118,6 +118,8 @@ pub(crate) enum LocalFact {
     },
     /// At the root-key node: this author is a browser.
     Browser(PublicKey),
+    /// The replica writes with this key from now on, because it was restored without its former one.
+    Author(PublicKey),
 }
 
 /// Identifies a draft by its feed and the sequence number of its first event.

@@ -7,7 +7,7 @@ use std::fmt;
 /// Provides access to the log files. The store reads them only inside a [`Work`](crate::Work). An error is a
 /// human-readable string.
 pub trait LogSource: fmt::Debug + Send + Sync {
-    /// Returns the positions at which a replay can begin, ascending.
+    /// Returns the positions at which a replay can begin, the oldest first. The numbers mean nothing to the caller.
     fn beginnings(&self) -> Result<Vec<u64>, String>;
 
     /// Passes the checkpoint at `from` and the records up to `until` to `take`, as long as `take` returns `true`. Stops
@@ -18,6 +18,11 @@ pub trait LogSource: fmt::Debug + Send + Sync {
         until: u64,
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> Result<(), String>;
+
+    /// Waits until the files have every applied change. Fails while a new member lacks the history.
+    fn complete(&self) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -36,6 +36,8 @@ pub(crate) struct SpanReader<'a> {
 pub struct ReplicaAttributions {
     pub(crate) source: Arc<dyn AttributionSource>,
     pub(crate) keys: Keys,
+    /// Each key with which this replica has written. It has several after a restore without its private key.
+    pub(crate) authors: Vec<PublicKey>,
     pub(crate) store: StoreId,
 }
 
@@ -133,7 +135,7 @@ impl ReplicaAttributions {
         for group in
             order.chunk_by(|(_, one), (_, next)| one.dot.feed.author == next.dot.feed.author)
         {
-            let other = self.unless_own(group[0].1.dot.feed.author);
+            let other = Some(group[0].1.dot.feed.author).filter(|key| !self.authors.contains(key));
             let mut reader = SpanReader::new(&*self.source, other);
             for (at, event) in group {
                 found[*at] = match reader.note(hash_of(&event.dot.feed), event.stamp.to_bits())? {
@@ -154,7 +156,7 @@ impl ReplicaAttributions {
     ) -> Result<Vec<SignedAttribution>, Refusal> {
         let mut page = SignedPage::new(&self.keys, self.store, wanted);
         for (author, after) in &wanted.authors {
-            let other = self.unless_own(*author);
+            let other = Some(*author).filter(|key| *key != self.keys.signer.public_key());
             let mut next = after.checked_add(1).filter(|_| !page.is_full());
             while let Some(stamp) = next {
                 let mut spans;
@@ -175,10 +177,6 @@ impl ReplicaAttributions {
             }
         }
         Ok(page.attributions)
-    }
-
-    fn unless_own(&self, author: PublicKey) -> Option<PublicKey> {
-        Some(author).filter(|author| *author != self.keys.signer.public_key())
     }
 }
 
@@ -274,6 +272,7 @@ mod tests {
             verifier: Arc::new(Ed25519Verifier),
         };
         let files = ReplicaAttributions {
+            authors: vec![keys.signer.public_key()],
             source: Arc::new(Appended::default()),
             keys,
             store,

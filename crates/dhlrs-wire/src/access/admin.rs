@@ -7,7 +7,7 @@ use dhlrs_path::{NodeName, StoreName};
 use serde::{Deserialize, Serialize};
 
 use super::{Holder, KeyLine, KeyRights, Permit, PermitPlace, Principal};
-use crate::{Refusal, text};
+use crate::{BackupPage, BackupRequest, Refusal, text};
 
 const ENROLMENT: Domain = Domain::new("dhlrs 1 enrolment");
 
@@ -78,6 +78,7 @@ pub enum AdminRequest {
     WelcomeBrowser,
     /// Ends the caller's feeds, because it deletes its replica and its key.
     Leave,
+    Backup(BackupRequest),
 }
 
 /// An edit of the access file. Edits are idempotent.
@@ -116,6 +117,7 @@ pub enum AdminReply {
     OwnFile(Option<String>),
     /// One sentence for each line.
     UnmetLines(Vec<String>),
+    Backup(BackupPage),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
-use dhlrs_storage::file_names::{IDENTITY, JOINED, STORES};
+use dhlrs_storage::file_names::{FIRST_KEY, IDENTITY, JOINED, STORES};
 use dhlrs_storage::{DataDir, LogOptions, OsVfs};
 
 use super::{
@@ -64,6 +64,9 @@ impl Replicas {
         joined.dir = gathering(&dir);
         drop(DataDir::open(OsVfs::new(), &joined.dir)?);
         copy(&dir.join(IDENTITY), &joined.dir.join(IDENTITY))?;
+        if dir.join(FIRST_KEY).exists() {
+            copy(&dir.join(FIRST_KEY), &joined.dir.join(FIRST_KEY))?;
+        }
         sync(&joined.dir)?;
         joined.save().await?;
         on_thread(move || finish(&DataDir::beside(OsVfs::new(), dir)?)).await

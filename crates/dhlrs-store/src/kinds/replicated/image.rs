@@ -21,9 +21,9 @@ impl ReplicaHead {
     }
 
     /// Returns our feed without its unsigned events. `None`: this replica has no feed.
-    pub(crate) fn own_feed(&self, id: StoreId, replication: &Replication) -> Option<OwnFeed> {
+    pub(crate) fn own_feed(&self, id: StoreId, author: PublicKey) -> Option<OwnFeed> {
         let (epoch, end, stamp) = self.own?;
-        let feed = FeedId::new(replication.keys.signer.public_key(), epoch);
+        let feed = FeedId::new(author, epoch);
         let writer = RunWriter::resume(id, feed, RunLimits::default(), end, stamp);
         Some(OwnFeed::resumed(writer, stamp))
     }
@@ -133,6 +133,9 @@ impl ReplicaReader {
         };
         let replication = keys(replication)?;
         let mut replica = Replica::new(head.id, head.root, replication.clone());
+        for fact in self.facts {
+            replica.take_fact(fact);
+        }
         let limits = replication.limits;
         let mut set = match head.root {
             Some(root) => FeedSet::from_image_with_root(head.id, root, limits, &self.feeds)
@@ -167,7 +170,7 @@ impl ReplicaReader {
         }
         replica.runs = self.runs;
         replica.count_runs();
-        if let Some(mut own) = head.own_feed(head.id, replication) {
+        if let Some(mut own) = head.own_feed(head.id, key) {
             for record in self.unsigned {
                 let events = own.writer.replay(&record);
                 let events = events.map_err(|error| corrupt("local events", error))?;
@@ -183,9 +186,6 @@ impl ReplicaReader {
         replica.promised = self.promised;
         replica.arriving = self.arriving;
         replica.merged_by = self.merged_by;
-        self.facts
-            .into_iter()
-            .for_each(|fact| replica.take_fact(fact));
         Ok(Some(replica))
     }
 }

@@ -19,6 +19,8 @@ pub(crate) struct LocalFacts {
     /// The last time at which a caller has repeated the value of a bag node without an event, and that value.
     pub(crate) repeats: BTreeMap<NodeId, (Stamp, Value)>,
     pub(crate) browsers: BTreeSet<PublicKey>,
+    /// The keys that have replaced the first key of the log, the current one last.
+    pub(crate) authors: Vec<PublicKey>,
 }
 
 impl LocalFacts {
@@ -33,7 +35,8 @@ impl LocalFacts {
             });
         let browsers = self.browsers.iter().copied().map(LocalFact::Browser);
         let caught_up = self.has_caught_up.map(LocalFact::CaughtUp);
-        Vec::from_iter(repeats.chain(browsers).chain(caught_up))
+        let authors = self.authors.iter().copied().map(LocalFact::Author);
+        Vec::from_iter(repeats.chain(browsers).chain(caught_up).chain(authors))
     }
 }
 
@@ -52,6 +55,11 @@ impl Replica {
                 self.facts.repeats.insert(node, (stamp, value));
             }
             LocalFact::Browser(author) => _ = self.facts.browsers.insert(author),
+            LocalFact::Author(key) => {
+                // The feeds of the former key are now those of another author.
+                (self.own, self.unheard, self.left) = (None, None, None);
+                self.facts.authors.push(key);
+            }
         }
     }
 }

@@ -221,8 +221,10 @@ impl Replica {
         }
     }
 
+    /// The author of own events. It differs from the key of the process only while the log is read.
     pub(crate) fn key(&self) -> PublicKey {
-        self.replication.keys.signer.public_key()
+        let last = self.facts.authors.last().copied();
+        last.unwrap_or_else(|| self.replication.first_author())
     }
 
     /// Returns the feed that this process writes, if its id is `feed`.

@@ -16,7 +16,7 @@ use dhlrs_wire::{DraftCause, Incarnation};
 use crate::config::Replication;
 use crate::durable::image::{Part, parts};
 use crate::durable::record::{Left, Merged, OwnChange, Record};
-use crate::durable::replica::{Draft, DraftId, ReplicaHead, ReplicaPart, StoredRun};
+use crate::durable::replica::{Draft, DraftId, LocalFact, ReplicaHead, ReplicaPart, StoredRun};
 use crate::kinds::replicated::drafts::drafts_of;
 use crate::kinds::replicated::replica::{OwnFeed, Replica};
 
@@ -28,6 +28,8 @@ const RECORD_RUNS_BYTES: usize = 1 << 20;
 pub struct Salvage {
     id: StoreId,
     replication: Replication,
+    /// The author of own events at this point of the log.
+    author: PublicKey,
     is_replica: bool,
     /// The latest wall-clock time at which events were applied to the tree, in ms.
     now_ms: u64,
@@ -55,6 +57,7 @@ impl Salvage {
     pub fn new(id: StoreId, replication: Replication) -> Self {
         Self {
             root: replication.root,
+            author: replication.first_author(),
             records: BTreeMap::new(),
             id,
             replication,
@@ -73,6 +76,7 @@ impl Salvage {
     /// Starts with a whole replica of a store without a root key.
     pub(crate) fn of_replica(replica: Replica) -> Self {
         Self {
+            author: replica.key(),
             is_replica: true,
             now_ms: replica.reducer.greatest_stamp().wall_ms(),
             own: replica.own,
@@ -105,6 +109,7 @@ impl Salvage {
                     self.runs.entry(feed).or_default().insert(after.seq, run);
                 }
                 ReplicaPart::Proof(proof) => self.proofs.push(*proof),
+                ReplicaPart::Fact(LocalFact::Author(key)) => self.change_author(key),
                 ReplicaPart::Named(..)
                 | ReplicaPart::Written(..)
                 | ReplicaPart::Decided(..)
@@ -122,9 +127,20 @@ impl Salvage {
         self.is_replica = true;
         self.has_image = true;
         self.root = head.root();
-        self.own = head.own_feed(self.id, &self.replication);
+        self.own = head.own_feed(self.id, self.author);
         let own = self.own.as_ref().map(|own| &own.writer);
         self.last_own = own.map(|writer| (*writer.feed(), Some(writer.head())));
+    }
+
+    /// A checkpoint names its author after its head, whose feed then belongs to that author.
+    fn change_author(&mut self, key: PublicKey) {
+        self.author = key;
+        if let Some(own) = self.own.take() {
+            let (feed, (end, stamp)) = (FeedId::new(key, own.writer.feed().epoch), own.signed);
+            let writer = RunWriter::resume(self.id, feed, RunLimits::default(), end, stamp);
+            self.own = Some(OwnFeed::resumed(writer, stamp));
+            self.last_own = Some((feed, Some(end)));
+        }
     }
 
     /// Adds a record of the log. Records before it may be missing. `is_covered` tells whether the checkpoint that was read
@@ -140,6 +156,7 @@ impl Salvage {
                 self.own_change(*change)
             }
             Ok(Record::Sealed(record)) if !is_told => self.seal(&record),
+            Ok(Record::Fact(LocalFact::Author(key))) if !is_told => self.author = key,
             Ok(Record::DraftsDropped) if !is_told => self.drafts.clear(),
             Ok(Record::Merged { now_ms, parts, .. }) => self.merged(now_ms, parts, is_told),
             _ => {}
@@ -150,8 +167,7 @@ impl Salvage {
         self.is_replica = true;
         self.now_ms = self.now_ms.max(change.now_ms);
         if let Some(epoch) = change.begins {
-            let key = self.replication.keys.signer.public_key();
-            let feed = FeedId::new(key, epoch);
+            let feed = FeedId::new(self.author, epoch);
             self.leave();
             self.last_own = Some((feed, None));
             self.behind = None;

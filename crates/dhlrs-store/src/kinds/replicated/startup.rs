@@ -6,6 +6,7 @@ use dhlrs_feed::{AntiEntropy, Event, EventId, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::Merged;
+use crate::durable::replica::LocalFact;
 use crate::kinds::replicated::drafts::saved::is_saved;
 use crate::kinds::replicated::feed_closures::Ends;
 use crate::kinds::replicated::replica::{Feeds, Replica};
@@ -34,6 +35,10 @@ impl Replicated {
 
     /// Starts the exchange of feeds with peers, once the log has been read.
     pub(crate) fn opened(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
+        let key = self.replica.replication.keys.signer.public_key();
+        if key != self.replica.key() {
+            self.replica.log_fact(cx.state, LocalFact::Author(key));
+        }
         self.lanes.outdate_running();
         self.returning = Default::default();
         self.show_shares_again(cx, now);

@@ -13,6 +13,7 @@ impl Replica {
     pub(crate) fn attributions(&self, source: Arc<dyn AttributionSource>) -> ReplicaAttributions {
         ReplicaAttributions {
             source,
+            authors: [&[self.replication.first_author()][..], &self.facts.authors].concat(),
             keys: self.replication.keys.clone(),
             store: self.id,
         }
