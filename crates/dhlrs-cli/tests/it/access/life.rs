@@ -9,6 +9,7 @@ use crate::world::Done;
 
 const OLD: &str = "the secret with which the cluster began";
 const NEW: &str = "the secret that the cluster has later on";
+const HISTORY: &str = "log shop/any/shop/sales.first --json";
 /// The values of `$DHLRS_SECRET` and `$DHLRS_OTHER_SECRET`.
 type Secrets = [&'static str; 2];
 
@@ -19,7 +20,7 @@ struct Life {
 }
 
 #[test]
-fn the_rights_outlive_every_disk_the_secret_and_the_cluster() {
+fn the_rights_and_the_history_outlive_every_disk_the_secret_and_the_cluster() {
     let mut life = Life {
         members: [None, None, None],
         site: Site::new(),
@@ -33,19 +34,35 @@ fn the_rights_outlive_every_disk_the_secret_and_the_cluster() {
         )
         .ok();
     }
-    life.run(1, "set shop/any/shop/sales.first 7 --identity temp")
-        .ok();
+    life.run(
+        1,
+        "set shop/any/shop/sales.first 7 --identity temp --reason opening",
+    )
+    .ok();
     life.run(2, "access rm temp").ok();
     let list = life.run(0, "access list").ok();
     assert_eq!(list.matches(" admin").count(), 1, "{list}");
     life.check(&list);
+    let history = life.run(0, HISTORY).ok();
+    assert!(
+        history.contains("key:temp/main") && history.contains("opening"),
+        "{history}"
+    );
 
+    // More than the log of one checkpoint, so that a new member gets a snapshot.
+    let filler = format!(
+        "printf 'shop/any/shop/filler\\tx%0400000d\\n' $(seq 180) | dhlrs set --stdin --timeout 3m --via {}",
+        life.site.url(0)
+    );
+    Done::of(life.site.world.shell(&filler).spawn().unwrap()).ok();
+    life.run(0, "rm shop/any/shop/filler").ok();
     for at in 0..3 {
         life.stop(at);
         fs::remove_dir_all(life.site.world.path(&disk(at))).unwrap();
         life.start(&[at], [OLD, ""]);
         life.check(&list);
     }
+    assert_eq!(life.run(2, HISTORY).ok(), history);
 
     for secrets in [[OLD, NEW], [NEW, OLD], [NEW, ""]] {
         for at in 0..3 {
@@ -63,10 +80,7 @@ fn the_rights_outlive_every_disk_the_secret_and_the_cluster() {
         assert_eq!(life.status_with(OLD).code == 0, secrets.contains(&OLD));
     }
 
-    life.site
-        .world
-        .dhlrs(&words("backup disk-1/shop/1 backup"))
-        .ok();
+    life.run(1, "backup backup").ok();
     life.members = [None, None, None];
     let restore = "rm -r disk-? && mkdir -p disk-0/shop && cp -r backup disk-0/shop/1 && dhlrs cluster recover disk-0/shop/1";
     Done::of(life.site.world.shell(restore).spawn().unwrap()).ok();
@@ -74,6 +88,7 @@ fn the_rights_outlive_every_disk_the_secret_and_the_cluster() {
     life.start(&[1, 2], [NEW, ""]);
     life.check(&list);
     assert_eq!(life.run(2, "get shop/any/shop/sales.count").ok(), "9\n");
+    assert_eq!(life.run(1, HISTORY).ok(), history);
 }
 
 fn disk(at: usize) -> String {
