@@ -35,7 +35,7 @@
  * @property {string} [to] The target of a move.
  * @property {string} [label] The new label of a rename.
  * @property {string} [event] The kind of an emitted event.
- * @property {string} [principal] `KIND:NAME` of the caller, if the node knows it. Only readers of the whole store get it.
+ * @property {string} [principal] `KIND:NAME` of the caller, if the node knows it. A caller with a scope gets only its own.
  * @property {string} [reason] The reason of the write, under the same conditions.
  * @property {number} [revision]
  * @property {Value} [old] The former value. Absent if there was none, or a bag.
@@ -148,7 +148,7 @@ export type HistoryRow = {
      */
     event?: string | undefined;
     /**
-     * `KIND:NAME` of the caller, if the node knows it. Only readers of the whole store get it.
+     * `KIND:NAME` of the caller, if the node knows it. A caller with a scope gets only its own.
      */
     principal?: string | undefined;
     /**

@@ -150,7 +150,7 @@ def history(
     """Lists up to 1,000 entries of the history, the newest first, as `dhlrs log --json`.
 
     `before` is the `stamp` of an entry. In a replicated store, `siblings` lists only the
-    concurrent values. Readers of the whole store also get `principal` and `reason`, if known.
+    concurrent values. With a scope, only your own entries have `principal` and `reason`.
     """
     answer = yield Request(
         "GET",
