@@ -226,24 +226,6 @@ impl<V: Vfs> LogHistory<V> {
         Ok(position)
     }
 
-    /// Calls `take` for each batch whose time 0.1 has recorded, with that time in ms since 1970.
-    pub fn times(&self, mut take: impl FnMut(LogPosition, u64)) -> Result<(), StorageError> {
-        self.listing.times.iter().try_for_each(|first| {
-            self.at_either(|dir| {
-                let path = times_path(dir, *first);
-                let read = |mut file| {
-                    times::read(&mut file, seed(&self.id), |batch, wall_ms| {
-                        take(LogPosition(batch), wall_ms)
-                    })
-                };
-                self.vfs
-                    .open_to_read(&path)
-                    .and_then(read)
-                    .map_err(|error| StorageError::io("read", &path, error))
-            })
-        })
-    }
-
     /// Returns the path of each complete blob.
     pub fn blobs(&self) -> Result<BTreeMap<BlobHash, PathBuf>, StorageError> {
         let present = files(&self.vfs, &self.dir.join(BLOBS))?.into_iter();

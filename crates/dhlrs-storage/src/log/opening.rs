@@ -15,9 +15,8 @@ use crate::reader::{Found, SegmentReader};
 use crate::salvage::{self, Salvaged, finish_healing};
 use crate::segment::{
     Listing, Publisher, SEGMENT_HEADER_BYTES, Segment, list, publish, read_segment_header, remove,
-    seed, segment_header, segment_path, sync_dir, times_path,
+    seed, segment_header, segment_path, sync_dir,
 };
-use crate::times;
 use crate::vfs::Vfs;
 
 /// A last segment of at most this size is copied into the new file entirely. Otherwise each start
@@ -213,10 +212,6 @@ impl<V: Vfs> Log<V> {
         sync_dir(&vfs, &dir)?;
         let newest = Newest::open(&vfs, &dir, listing)?;
         let deferral = Deferral::found(&vfs, listing);
-        if let Some(first) = listing.times.last().filter(|_| deferral.is_in_doubt) {
-            // Ignore errors: the log works without its file of batch times.
-            let _ = times::cut_after(&vfs, &times_path(&dir, *first), tail.end);
-        }
         let is_sure = tail.unsure.is_empty() && tail.end_bytes == tail.reader.len_bytes();
         let rewritten = (!is_sure).then(|| tail.rewrite(&vfs, &dir, &id, last));
         repairs.extend(tail.torn(&path));

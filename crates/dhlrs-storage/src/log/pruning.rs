@@ -118,7 +118,7 @@ impl<V: Vfs> Log<V> {
             return Ok(pruned);
         }
         let folder = self.folder_for_pruned(base);
-        // The times before a checkpoint include the checkpoint's own, so the last file outlasts its segment by one pruning.
+        // No later file marks the end of the last file of times, so it follows its segment at the next pruning.
         let oldest = self.segments.first().map_or(0, |segment| segment.first);
         let outlasted = listing.times.partition_point(|first| *first < oldest);
         let old_times = times::before(&listing.times, base).len().max(outlasted);
