@@ -67,7 +67,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Export => ask(&["export", at, "--typed"], ""),
         Op::Sync => ask(&["sync", &format!("//{store}")], ""),
         // The node binds a resolver to this label, and an export runs none.
-        Op::Get if at.contains(".lazy") => {
+        Op::Get if at.contains(".lazy") || at.ends_with(".record") => {
             ask(&["get", at], "").map(|read| read.get("value").cloned().unwrap_or(read))
         }
         Op::Get => ask(&["export", at], "").or_else(Failure::null_if_missing),
