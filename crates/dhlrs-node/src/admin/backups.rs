@@ -134,9 +134,10 @@ async fn confirmed_logs(node: &NodeHandle) -> Result<Vec<Arc<dyn LogSource>>, Re
         ))
     };
     let mut logs = Vec::new();
-    for name in node.shared.acknowledged.keys().cloned() {
+    for name in node.shared.acknowledged.keys() {
         let store = node.store(name.as_str()).map_err(unconfirmed)?;
         store.get(UNUSED_PATH).await.map_err(unconfirmed)?;
+        let name = name.clone();
         let log = (node.shared).with_engine(move |engine| engine.store(&name)?.log_files());
         logs.extend(log.await.map_err(unconfirmed)?);
     }
