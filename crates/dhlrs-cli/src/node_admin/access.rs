@@ -154,7 +154,7 @@ fn print_change(change: &AccessChange, json: bool, out: &mut Output) -> Result<(
         let members = members.map(|MemberOutcome { member, refusal }| json!({ "name": member, "has_change": refusal.is_none(), "error": refusal.as_ref().map(ToString::to_string) }));
         return out.line(&json!({ "changed": change.has_changed, "revoke": Vec::from_iter(revocations), "members": Vec::from_iter(members) }).to_string());
     }
-    for MemberOutcome { member, refusal } in members {
+    for MemberOutcome { member, refusal } in members.filter(|_| change.has_changed) {
         out.line(&match refusal {
             None => format!("{member} has the change"),
             Some(why) => format!("{member} has not confirmed the change: {why}"),

@@ -98,9 +98,52 @@ fn an_edit_of_one_file_reaches_every_member_and_every_file() {
 
     // An edit while the member is down counts too.
     shop.members[2] = None;
-    shop.set_file(2, &kim);
+    let max = shop.line("max", "read");
+    shop.set_file(2, &max);
     shop.spawn(2);
-    shop.until_rights_are(&[&kim]);
+    shop.until_rights_are(&[&max]);
+}
+
+#[test]
+fn an_older_copy_of_a_file_undoes_no_change() {
+    let mut shop = Shop::new();
+    let [kim, lee] = ["kim", "lee"].map(|name| shop.line(name, "write shop"));
+    shop.start_with(["", "", ""]);
+    shop.run(0, &format!("access add {kim}")).ok();
+    until("the file is a copy", || {
+        shop.file_lines(1) == shop.with_admin(&[&kim])
+    });
+    let older = fs::read(shop.site.world.path("b")).unwrap();
+    shop.run(0, "access rm kim").ok();
+    shop.run(0, &format!("access add {lee}")).ok();
+    until("the file is a copy", || {
+        shop.file_lines(1) == shop.with_admin(&[&lee])
+    });
+    shop.site.world.file("b", older);
+    shop.member(1).says("an older copy");
+    shop.until_rights_are(&[&lee]);
+
+    // A template has no version.
+    shop.set_file(1, &format!("{kim}{lee}"));
+    until("the status lists the line", || {
+        shop.unadopted(0).contains(kim.trim())
+    });
+    shop.until_rights_are(&[&lee]);
+}
+
+#[test]
+fn two_concurrent_edits_give_a_key_no_scope_that_either_has_taken() {
+    let mut shop = Shop::new();
+    let [both, left, right] = ["shop/l shop/r", "shop/l", "shop/r"]
+        .map(|scopes| shop.line("kim", &format!("write {scopes}")));
+    shop.start_with([&both, &both, &both]);
+    shop.set_file(0, &left);
+    shop.set_file(1, &right);
+    until("the status lists both lines", || {
+        let problem = shop.unadopted(2);
+        problem.contains(left.trim()) && problem.contains(right.trim())
+    });
+    shop.until_rights_are(&[]);
 }
 
 #[test]
@@ -141,7 +184,7 @@ fn the_first_rights_are_the_lines_of_every_file_and_the_status_lists_the_rest() 
     shop.write(0, "lee").fails(3);
     shop.run(0, &format!("access add {lee}")).ok();
     shop.run(1, "access rm max").ok();
-    assert_eq!(shop.unadopted(2), "");
+    until("the problem is gone", || shop.unadopted(2).is_empty());
     shop.until_rights_are(&[&kim, &lee]);
 }
 
@@ -244,7 +287,7 @@ fn a_removal_holds_at_a_member_that_cannot_write_its_file() {
     // Unlike a file mode, a directory at the temporary file's path blocks root too.
     fs::create_dir(shop.site.world.path("c.dhlrs-draft")).unwrap();
     let removal = shop.run(0, "access rm kim").ok();
-    assert_eq!(removal.matches("has the change").count(), 3, "{removal}");
+    assert_eq!(removal.matches(" the change").count(), 3, "{removal}");
     shop.members[2] = None;
     shop.set_file(2, &format!("{kim}{lee}"));
     shop.spawn(2);

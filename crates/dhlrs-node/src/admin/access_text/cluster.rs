@@ -53,8 +53,10 @@ impl AccessText {
         self.lines.push((format!("{UNHEARD}{voter}"), None));
     }
 
-    pub(crate) fn has_unheard_voters(&self) -> bool {
-        self.lines.iter().any(|(text, _)| text.starts_with(UNHEARD))
+    pub(crate) fn unheard_voters(&self) -> impl Iterator<Item = &str> {
+        self.lines
+            .iter()
+            .filter_map(|(text, _)| text.strip_prefix(UNHEARD))
     }
 
     /// Applies the file of a voter that was absent when the rights were founded, as if it had been present.
@@ -151,7 +153,7 @@ mod tests {
         assert_eq!(shown(&rights), "1 admin;2 read;3 read");
         rights.hear_voter("a1", Some(&text("1 admin")));
         assert_eq!(shown(&rights), "1 admin;3 read;?2 read");
-        assert!(!rights.has_unheard_voters());
+        assert_eq!(rights.unheard_voters().count(), 0);
     }
 
     #[test]

@@ -15,8 +15,8 @@ use crate::admin::access_text::{AccessText, wall_time};
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
-/// How long a read or an edit waits for a quorum. It covers an election.
-const QUORUM_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long a read or an edit waits for a quorum. It covers an election, and ends before a command's default timeout.
+const QUORUM_TIME_MAX: Duration = Duration::from_secs(3);
 /// The pause before a refused change is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 

@@ -10,7 +10,7 @@ use crate::error::Error;
 
 /// The timeout for each member. It is shorter than a command's default timeout, so that the answer can report which
 /// member did not respond.
-pub(super) const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the state of the cluster. `None`: the member is starting.
 pub(super) async fn group(node: &NodeHandle) -> Option<ClusterReport> {

@@ -58,6 +58,10 @@ pub(super) struct MemberFile {
 pub(crate) struct Upkeep {
     file: MemberFile,
     log: RightsLog,
+    /// The rights that the audit log has last shown.
+    logged: AccessText,
+    /// Whether the status names a voter whose file the rights still await.
+    awaits_voter: bool,
     /// Since when a voter has kept this member from founding the rights. `None`: no voter does.
     silent_since: Option<Instant>,
     /// Whether the last write of the file has failed.
@@ -104,12 +108,13 @@ impl MemberFile {
         };
     }
 
-    /// Replaces the file, unless its content is no longer `expected`. The watcher then reports that content.
+    /// Replaces the file, unless its content is no longer `expected`. The watcher then reports that content. Returns
+    /// whether the file was replaced.
     async fn write(
         &mut self,
         expected: Option<AccessText>,
         text: AccessText,
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let source = self.source.clone();
         let writing = tokio::task::spawn_blocking(move || {
             let _lock = text_file::lock(&source.path);
@@ -121,18 +126,21 @@ impl MemberFile {
                 .then(|| source.write(&text).map(|()| text))
                 .transpose()
         });
-        if let Some(text) = writing.await.map_err(|error| error.to_string())?? {
-            self.seen.save(&text).await;
-            self.progress
-                .send_modify(|progress| progress.file = Some(text));
-        }
-        Ok(())
+        let Some(text) = writing.await.map_err(|error| error.to_string())?? else {
+            return Ok(false);
+        };
+        self.seen.save(&text).await;
+        self.progress
+            .send_modify(|progress| progress.file = Some(text));
+        Ok(true)
     }
 }
 
 impl Upkeep {
-    pub(super) const fn new(file: MemberFile, log: RightsLog) -> Self {
+    pub(super) fn new(file: MemberFile, log: RightsLog) -> Self {
         Self {
+            logged: file.known.text().cloned().unwrap_or_default(),
+            awaits_voter: false,
             file,
             log,
             silent_since: None,
@@ -146,13 +154,12 @@ impl Upkeep {
         loop {
             let pause = if !self.log.is_current() {
                 Duration::MAX
-            } else if self.step().await.is_some() {
-                self.file
-                    .known
-                    .text()
-                    .map_or(Duration::MAX, AccessText::time_to_expiry)
-            } else {
+            } else if self.step().await.is_none() {
                 RETRY_PAUSE
+            } else if self.awaits_voter {
+                SILENCE_TIME
+            } else {
+                self.logged.time_to_expiry()
             };
             tokio::select! {
                 _ = self.file.watch.next(&mut reloads) => self.reload().await,
@@ -191,7 +198,8 @@ impl Upkeep {
         }
         let outcome = self.file.defect.clone().or(refusal).map_or(Ok(()), Err);
         self.file.watch.report(&self.log.node, outcome).await;
-        self.conclude(&rights, &text).await;
+        self.report_doubts(&text).await;
+        self.conclude(&rights, text);
         Some(())
     }
 
@@ -248,7 +256,7 @@ impl Upkeep {
         let mut text = AccessText::of_cluster(rights);
         text.drop_expired(wall_time());
         let before = text.clone();
-        if text.has_unheard_voters() {
+        if text.unheard_voters().next().is_some() {
             let roster = members::group(node).await.map(|group| group.roster);
             let mut rows = roster.iter().flatten();
             let own = rows.find(|row| members::is_own(node, row));
@@ -279,20 +287,25 @@ impl Upkeep {
     async fn copy_to_file(&mut self, file: Option<AccessText>, rights: &AccessText, version: u64) {
         if let Some(file) = &file {
             self.file.seen.save(file).await;
-            if file.has_lines_of(rights) {
-                return;
+            if file.has_lines_of(rights) && file.written_version() <= Some(version) {
+                return self.file.known.save(rights).await;
             }
         }
         let copy = file.clone().unwrap_or_default().mirroring(rights, version);
-        let failure = self.file.write(file, copy).await.err();
+        let written = self.file.write(file, copy).await;
+        // An edit that the watcher has yet to report was made without knowing of these rights.
+        if written != Ok(false) {
+            self.file.known.save(rights).await;
+        }
+        let failure = written.err();
         if let Some(why) = failure.as_ref().filter(|_| !self.is_unwritable) {
             tracing::warn!("the rights of the cluster are in force, but {why}");
         }
         self.is_unwritable = failure.is_some();
     }
 
-    /// Logs and saves the rights, and tells the waiting requests about them.
-    async fn conclude(&mut self, rights: &ClusterRights, text: &AccessText) {
+    /// Logs the rights, and tells the waiting requests about them.
+    fn conclude(&mut self, rights: &ClusterRights, text: AccessText) {
         let handled = self.file.progress.borrow().version;
         if handled == rights.version {
             return;
@@ -303,18 +316,40 @@ impl Upkeep {
         } else {
             "the cluster"
         };
-        let unknown = AccessText::default();
-        log_changes(self.file.known.text().unwrap_or(&unknown), text, author);
-        self.file.known.save(text).await;
+        log_changes(&self.logged, &text, author);
         if handled == 0 {
             warn_of_lacking_stores(&self.log.node, text.lines());
         }
-        self.report(unadopted_lines(text)).await;
+        self.logged = text;
         let shared = &self.log.node.shared;
         shared.awaits_rights.store(false, Ordering::Relaxed);
         self.file
             .progress
             .send_modify(|progress| progress.version = rights.version);
+    }
+
+    /// Reports the lines that are not adopted, and the voters whose files may still take rights away.
+    async fn report_doubts(&mut self, rights: &AccessText) {
+        let mut doubts = Vec::from_iter(unadopted_lines(rights));
+        self.awaits_voter = false;
+        if rights.unheard_voters().next().is_some() {
+            let roster = members::group(&self.log.node)
+                .await
+                .map(|group| group.roster);
+            for row in roster
+                .iter()
+                .flatten()
+                .filter(|row| rights.unheard_voters().any(|id| id == row.id))
+            {
+                self.awaits_voter = true;
+                doubts.push(format!(
+                    "the first rights were made without the access file of {}, which may lack some: start or upgrade that member, or check `dhlrs access list` before you replace it",
+                    members::name_of(row)
+                ));
+            }
+        }
+        self.report((!doubts.is_empty()).then(|| doubts.join("; ")))
+            .await;
     }
 
     async fn report(&self, message: Option<String>) {
