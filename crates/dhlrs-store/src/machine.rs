@@ -330,12 +330,17 @@ impl Store {
                 timeout_ms,
                 request,
             } => {
-                if let Some(request) =
-                    self.unless_held(now, id, (&caller, timeout_ms), request, out)
-                {
+                if let Some(request) = self.unless_held(
+                    now,
+                    id,
+                    (&caller, principal.as_ref()),
+                    timeout_ms,
+                    request,
+                    out,
+                ) {
                     let writer = self.begin_attribution_of(principal.as_ref(), &request);
                     self.request(now, id, (&caller, principal), timeout_ms, request, out);
-                    self.end_attribution(now, writer);
+                    self.end_attribution(writer);
                 }
             }
             Input::Cancel(id) => {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::{DraftsRequest, Request};
@@ -114,7 +113,7 @@ impl Store {
         })
     }
 
-    pub(super) fn end_attribution(&mut self, _: Time, origin: Option<Origin>) {
+    pub(super) fn end_attribution(&mut self, origin: Option<Origin>) {
         let attributions = &mut self.state.attributions;
         attributions.principal = None;
         if let Some(origin) = origin

@@ -178,7 +178,7 @@ impl Store {
         extras.push(holding(claim, ttl_ms));
         let writer = self.begin_attribution(ask.principal.clone(), None);
         let result = self.execute_own(now, &ask.caller, edits, extras);
-        self.end_attribution(now, writer);
+        self.end_attribution(writer);
         self.resolving().reset_missing(out);
         result
     }

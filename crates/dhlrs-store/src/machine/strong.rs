@@ -1,10 +1,13 @@
 //! Connects a strong store to its callers and its Raft group. The store leads or follows, and holds reads until they
 //! are confirmed.
 
+use std::sync::Arc;
+
 use dhlrs_bag::{Bag, Restore, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::Resolvers;
+use dhlrs_wire::access::Principal;
 use dhlrs_wire::{PartPhase, ReadTree, Refusal, RefusalKind, Request};
 
 use crate::config::Config;
@@ -140,7 +143,8 @@ impl Store {
         &mut self,
         now: Time,
         id: RequestId,
-        (caller, timeout_ms): (&Caller, u64),
+        (caller, principal): (&Caller, Option<&Arc<Principal>>),
+        timeout_ms: u64,
         request: Request,
         out: &mut Outputs,
     ) -> Option<Request> {
@@ -170,6 +174,7 @@ impl Store {
         }
         let held = Held::Request {
             caller: caller.clone(),
+            principal: principal.cloned(),
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             request,
         };
@@ -188,12 +193,13 @@ impl Store {
     }
 
     fn serve_confirmed(&mut self, now: Time, id: RequestId, held: Held, out: &mut Outputs) {
-        let (caller, deadline_ms, request) = match held {
+        let (caller, principal, deadline_ms, request) = match held {
             Held::Request {
                 caller,
+                principal,
                 deadline_ms,
                 request,
-            } => (caller, deadline_ms, request),
+            } => (caller, principal, deadline_ms, request),
             Held::Question(question, held_ms) => {
                 return self.answer_question(now, id, (question, held_ms), out);
             }
@@ -213,7 +219,7 @@ impl Store {
             return out.push(Output::Answer { id, result });
         }
         let timeout_ms = deadline_ms.saturating_sub(now.monotonic_ms);
-        self.request(now, id, (&caller, None), timeout_ms, request, out);
+        self.request(now, id, (&caller, principal), timeout_ms, request, out);
     }
 
     pub(super) fn has_incarnation(&self) -> bool {

@@ -269,7 +269,7 @@ impl Store {
                     "a trigger's write was refused: {refusal}"
                 )));
             }
-            self.end_attribution(now, origin);
+            self.end_attribution(origin);
             self.resolving().reset_missing(out);
             self.state
                 .emitted

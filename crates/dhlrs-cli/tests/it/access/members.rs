@@ -296,6 +296,30 @@ fn a_removal_holds_at_a_member_that_cannot_write_its_file() {
 }
 
 #[test]
+fn a_key_with_a_scope_sees_its_own_principal_and_reason_and_no_other() {
+    let mut shop = Shop::new();
+    let lines = ["kim", "lee"]
+        .map(|name| shop.line(name, "write shop/team"))
+        .concat();
+    shop.start_with([&lines, &lines, &lines]);
+    for (at, name) in ["kim", "lee"].into_iter().enumerate() {
+        shop.run(
+            at,
+            &format!("set shop/any/shop/team.size {at} --identity {name} --reason why-{name}"),
+        )
+        .ok();
+    }
+    let log = shop
+        .run(2, "log shop/any/shop/team.size --json --identity kim")
+        .ok();
+    assert_eq!(log.lines().count(), 2, "{log}");
+    assert!(
+        log.contains("key:kim/main") && log.contains("why-kim") && !log.contains("lee"),
+        "{log}"
+    );
+}
+
+#[test]
 fn an_admin_that_removes_its_own_key_gets_the_answer() {
     let mut shop = Shop::new();
     let boss = shop.line("boss", "admin");

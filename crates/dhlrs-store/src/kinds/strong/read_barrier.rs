@@ -2,8 +2,10 @@
 //! the request arrived.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use dhlrs_wire::Request;
+use dhlrs_wire::access::Principal;
 
 use crate::port::Outputs;
 use crate::port::strong::StrongOutput;
@@ -25,6 +27,7 @@ pub(crate) struct Confirming {
 pub(crate) enum Held {
     Request {
         caller: Caller,
+        principal: Option<Arc<Principal>>,
         /// Monotonic time in ms at which the caller stops waiting.
         deadline_ms: u64,
         request: Request,
