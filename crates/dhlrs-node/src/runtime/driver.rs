@@ -99,8 +99,8 @@ pub(crate) struct State {
     pub(crate) work: JoinSet<Option<Input>>,
     /// Each replay of a log holds this lock, so that only one at a time uses memory.
     pub(crate) replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
-    /// A replay for a caller with a scope takes this lock first, so that at most one of them is ahead of any other replay.
-    pub(crate) scoped_replays: Arc<tokio::sync::Mutex<()>>,
+    /// Like `replays`, for callers with a scope, so that nobody else waits for them.
+    pub(crate) scoped_replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,

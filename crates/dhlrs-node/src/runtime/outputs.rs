@@ -159,16 +159,14 @@ impl Driver {
             // read.
             Output::Work { work, .. } if work.is_read() && self.commands.is_closed() => {}
             Output::Work { store, work } if work.is_replay() => {
-                let cache = self.state.replays.clone();
-                let scoped = self.state.scoped_replays.clone();
+                let cache = if work.is_scoped_replay() {
+                    self.state.scoped_replays.clone()
+                } else {
+                    self.state.replays.clone()
+                };
                 let running = self.watchdog.reads.clone();
                 self.state.work.spawn(async move {
                     let _running = running;
-                    let _turn = if work.is_scoped_replay() {
-                        Some(scoped.lock_owned().await)
-                    } else {
-                        None
-                    };
                     let mut cache = cache.lock_owned().await;
                     let run = tokio::task::spawn_blocking(move || work.run_with(&mut cache));
                     let worked = crate::supervisor::joined(run.await).flatten();

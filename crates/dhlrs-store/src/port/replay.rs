@@ -8,14 +8,10 @@ use dhlrs_wire::{
     ChangeLogPage, ChangeLogRequest, LoggedChange, PAGE_BYTES_MAX, ReadRow, Refusal, Revision,
 };
 
-/// The changes of the last replay that did not fit its page, so that the following pages need no replay. A process has one
-/// cache, and so runs one replay at a time.
+/// The changes of the last replay that did not fit its page, so that the following pages need no replay. A cache serves
+/// one replay at a time.
 #[derive(Debug, Default)]
-pub struct ReplayCache {
-    whole: Option<(Listing, Replayed)>,
-    /// Callers with a scope have their own entry, so that they cannot evict that of an admin.
-    scoped: Option<(Listing, Replayed)>,
-}
+pub struct ReplayCache(Option<(Listing, Replayed)>);
 
 /// A request for a page of changes.
 #[derive(Debug, PartialEq)]
@@ -63,11 +59,7 @@ impl ReplayCache {
         mut listing: Listing,
         replay: impl FnOnce(&Listing) -> Result<Replayed, Refusal>,
     ) -> Result<ChangeLogPage, Refusal> {
-        let entry = match listing.viewer {
-            Some(_) => &mut self.scoped,
-            None => &mut self.whole,
-        };
-        let mut found = match entry.take().filter(|(next, _)| *next == listing) {
+        let mut found = match self.0.take().filter(|(next, _)| *next == listing) {
             Some((_, found)) => found,
             None => replay(&listing)?,
         };
@@ -75,7 +67,7 @@ impl ReplayCache {
         if !found.rows.is_empty() {
             listing.request.before = page.next;
             listing.request.limit -= page.rows.len() as u64;
-            *entry = Some((listing, found));
+            self.0 = Some((listing, found));
         }
         Ok(page)
     }

@@ -53,7 +53,7 @@ impl Work {
         matches!(self.0, Task::Replay(..))
     }
 
-    /// Whether this is a replay for a caller with a scope. Such replays must not queue ahead of the others.
+    /// Whether this is a replay for a caller with a scope. Other replays must not wait for it.
     #[must_use]
     pub fn is_scoped_replay(&self) -> bool {
         matches!(&self.0, Task::Replay(_, replay) if replay.is_scoped)

@@ -9,6 +9,7 @@ use crate::config::{Config, Replication};
 use crate::durable::entry::unpack;
 use crate::durable::image::{Part, parts};
 use crate::durable::record::Record;
+use crate::kinds::image::ImageReader;
 use crate::kinds::past::change_log::{TREE_BYTES_PER_CHUNK_BYTE, check_memory, unreadable};
 use crate::kinds::past::trail::{BranchChange, Trail};
 use crate::kinds::past::{PastReader, PastStore};
@@ -149,6 +150,9 @@ impl PastLog {
 
     fn at_revision(&self, asked: RevisionFrom) -> Result<Option<PastStore>, PastError> {
         for span in self.spans() {
+            if self.first_revision(span)? > asked.number {
+                continue;
+            }
             let state = self.replay(span, asked.number)?;
             let nearest = state.revision();
             if nearest.number > asked.number {
@@ -273,6 +277,18 @@ impl PastLog {
             Ok(true)
         })?;
         Ok(times)
+    }
+
+    /// Returns the revision of a span's checkpoint, without building its tree.
+    fn first_revision(&self, span: usize) -> Result<u64, Refusal> {
+        let mut image = ImageReader::default();
+        self.each_piece(span, |piece| {
+            if let LogPiece::Chunk(chunk) = piece {
+                image.push(chunk).map_err(unreadable)?;
+            }
+            Ok(matches!(piece, LogPiece::Chunk(_)) && image.revision().is_none())
+        })?;
+        Ok(image.revision().unwrap_or(0))
     }
 
     /// Returns the indexes of the spans, the newest first.
