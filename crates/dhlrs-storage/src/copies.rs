@@ -182,12 +182,20 @@ impl<V: Vfs> Copies<V> {
         Ok(piece)
     }
 
-    /// Creates the empty directory of a span.
+    /// Creates the empty directory of a span, under a name that no other span has.
     pub fn begin(&self, entries: &Range<u64>, is_retained: bool) -> Result<PathBuf, StorageError> {
         let is_retained = is_retained || self.vfs.keeps_history();
         let folder = self.dir.join(if is_retained { HISTORY } else { RECENT });
-        let dir = folder.join(pair_name(entries.start, entries.end, ""));
-        self.remove(&dir)?;
+        // Another member may have sent a longer span with this start.
+        let taken = self.pairs(&folder, "")?.into_iter();
+        let after_taken = taken
+            .filter(|(start, _)| *start == entries.start)
+            .map(|(_, until)| until + 1);
+        let dir = folder.join(pair_name(
+            entries.start,
+            after_taken.fold(entries.end, u64::max),
+            "",
+        ));
         make_dir(&self.vfs, &folder)?;
         make_dir(&self.vfs, &dir)?;
         Ok(dir)
@@ -279,4 +287,27 @@ fn log_file(dir: &Path, name: &str) -> Result<PathBuf, StorageError> {
 
 fn pair_name(first: u64, second: u64, suffix: &str) -> String {
     format!("{first:020}-{second:020}{suffix}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::memory_vfs::MemoryVfs;
+
+    #[test]
+    fn a_second_offer_with_the_same_start_leaves_a_complete_span_alone() {
+        let vfs = MemoryVfs::new();
+        make_dir(&vfs, Path::new("store")).unwrap();
+        let copies = Copies::new(vfs, "store".into());
+        let span = CopiedSpan {
+            dir: copies.begin(&(0..9), false).unwrap(),
+            entries: 0..5,
+            written_ms: 1,
+        };
+        copies.complete(&span).unwrap();
+        copies
+            .remove(&copies.begin(&(0..9), false).unwrap())
+            .unwrap();
+        assert_eq!(copies.list().unwrap(), [span]);
+    }
 }

@@ -272,6 +272,11 @@ impl<V: Vfs> Spans for MemberHistory<V> {
             self.copies.remove(dir)?;
             return Ok(None);
         }
+        let covers = |own: &CopiedSpan| own.entries.start == span.start && own.entries.end >= end;
+        if self.copies.list()?.iter().any(covers) {
+            self.copies.remove(dir)?;
+            return Ok(Some(end));
+        }
         self.copies.complete(&CopiedSpan {
             dir: dir.to_owned(),
             entries: span.start..end,

@@ -149,10 +149,15 @@ async fn round(shared: &Shared, search: &mut Search) -> Result<Round, Failure> {
     Ok(Round::Advanced)
 }
 
-/// The other members of the group. The applied membership may be outdated, so the linked ones count too.
+/// The other members of the group. The applied membership may be outdated, so that of the newest snapshot and the linked
+/// members count too.
 fn others(shared: &Shared) -> BTreeSet<MemberId> {
     let membership = shared.applied.borrow().membership.clone();
     let mut members = BTreeSet::from_iter(membership.nodes().map(|(id, _)| *id));
+    if let Some(newest) = &lock(&shared.checkpoints.state).newest {
+        let nodes = newest.meta.last_membership.membership().nodes();
+        members.extend(nodes.map(|(id, _)| *id));
+    }
     let group = shared.journal.member().group;
     let links = lock(&shared.links);
     let linked = links.infos().filter(|(_, info)| info.group == group);
