@@ -36,7 +36,8 @@ pub(crate) struct Upkeep {
     keep: Option<Duration>,
     clocks: BTreeMap<String, StoreClock>,
     /// The start of each store's history, and the [outline](LogHistory::outline) of the files that it was read from.
-    starts: BTreeMap<String, (Outline, HistoryStart)>,
+    /// `None`: they had no change yet.
+    starts: BTreeMap<String, (Option<Outline>, HistoryStart)>,
     /// The time that the last round has taken to list the files.
     listing_time: Duration,
 }
@@ -207,7 +208,7 @@ impl Upkeep {
         if self
             .starts
             .get(&store.name)
-            .is_some_and(|(known, _)| *known == outline)
+            .is_some_and(|(known, _)| known.as_ref() == Some(&outline))
         {
             return;
         }
@@ -224,6 +225,8 @@ impl Upkeep {
                 .attributions(&store.name)
                 .and_then(|old| old.remove_all());
         }
+        // The log of a new member is empty at first, and then gets changes from before its start.
+        let outline = (start.wall_ms.is_some() || start.revision > 0).then_some(outline);
         let start = HistoryStart {
             revision: start.revision,
             wall_ms: start.wall_ms.unwrap_or_else(|| epoch_ms(SystemTime::now())),
