@@ -75,7 +75,7 @@ impl RemoteBackup {
     /// # Errors
     ///
     /// `Request` if the caller is no admin, the connection is lost, or the cluster has no quorum; `TargetNotEmpty`; `Copy` if
-    /// the target cannot be written, or a log is damaged. After a failure, delete the incomplete target.
+    /// the target cannot be written, or a log is damaged. An interrupted copy leaves the target empty.
     pub async fn run(mut self) -> Result<BackupReport, FileError> {
         let target = self.target.clone();
         on_thread(move || check_empty(&target)).await?;
