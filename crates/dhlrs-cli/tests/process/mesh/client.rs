@@ -19,6 +19,8 @@ pub(crate) struct Client {
 impl Client {
     /// Writes to the store `field` of this process, through another one.
     pub(crate) fn new(through: &Served, target: &str) -> Self {
+        // A node is ready before its links are up.
+        through.run(&["wait", &format!("{target}/field"), "--timeout", "120s"]);
         let mut set = through.command(&["set", "--stdin", "--timeout", "120s"]);
         let mut process = ChildProcess::spawn(&mut set).unwrap();
         Self {
