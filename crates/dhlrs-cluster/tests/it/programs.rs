@@ -1,5 +1,7 @@
 //! Members as programs and their unit tests start them, with threads of their own.
 
+use std::time::Duration;
+
 use dhlrs_cluster::{Cluster, ClusterConfig, ClusterErrorKind};
 use dhlrs_process_testkit::{PATIENCE, poll};
 use tokio::runtime::Runtime;
@@ -19,9 +21,19 @@ async fn clusters_for_tests_share_nothing() {
 #[tokio::test]
 async fn the_session_is_renewed_while_the_program_blocks() {
     let cluster = Cluster::for_test().await.unwrap();
-    let revision = || cluster.store().published().unwrap().1.number;
-    let before = revision();
-    assert!(poll(PATIENCE, || (revision() > before).then_some(())).is_some());
+    let store = cluster.store().clone();
+    let observer = std::thread::spawn(move || {
+        let (runtime, mut before) = (Runtime::new().unwrap(), Duration::MAX);
+        poll(PATIENCE, || {
+            let tree = store.published().unwrap().0;
+            let sessions = tree.root().child("_dhlrs")?.child("sessions")?;
+            let session = sessions.children().next()?.path().to_string();
+            let left = runtime.block_on(async { store.time_to_live(session.as_str()).await });
+            let left = left.ok()??;
+            (left > std::mem::replace(&mut before, left)).then_some(())
+        })
+    });
+    assert!(observer.join().unwrap().is_some());
 }
 
 #[tokio::test]
