@@ -81,8 +81,8 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// If the source or the target directory cannot be used, the error kind gives the reason. An interrupted copy leaves
-    /// the target empty.
+    /// If the source or the target directory cannot be used, the error kind gives the reason. After a `Copy` error,
+    /// delete the incomplete target.
     pub fn run(mut self) -> Result<BackupReport, FileError> {
         let data = DataDir::beside(OsVfs::new(), data_dir(&self.data)?.dir())?;
         check_features(data.dir())?;

@@ -75,7 +75,7 @@ impl RemoteBackup {
     /// # Errors
     ///
     /// `Request` if the caller is no admin, the connection is lost, or the cluster has no quorum; `TargetNotEmpty`; `Copy` if
-    /// the target cannot be written, or a log is damaged. An interrupted copy leaves the target empty.
+    /// the target cannot be written, or a log is damaged. After a failure, delete the incomplete target.
     pub async fn run(mut self) -> Result<BackupReport, FileError> {
         let target = self.target.clone();
         on_thread(move || check_empty(&target)).await?;
@@ -88,12 +88,16 @@ impl RemoteBackup {
     }
 
     async fn copy(&mut self, backup: u64) -> Result<(), FileError> {
-        // A refusal leaves no directory behind.
-        let mut page = self.ask(backup, Some(0), self.timeout).await?;
+        // A refusal leaves no directory behind. It may follow empty pages, while a member waits for a quorum.
+        let (mut page, mut next) = (BackupPage::default(), 0);
+        while page.pieces.is_empty() && !page.is_last {
+            page = self.ask(backup, Some(next), self.timeout).await?;
+            next += 1;
+        }
         let target = self.target.clone();
         let create = move || BackupWriter::create(OsVfs::new(), &target).map_err(not_copied);
         let mut writer = on_thread(create).await?;
-        for number in 1.. {
+        for number in next.. {
             let BackupPage { pieces, is_last } = page;
             let bytes = pieces.iter().map(|piece| piece.bytes.len() as u64).sum();
             writer = on_thread(move || {

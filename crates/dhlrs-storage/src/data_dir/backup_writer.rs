@@ -89,7 +89,6 @@ impl<V: Vfs> BackupWriter<V> {
             publish(&self.vfs, &path, format_text(FORMAT_VERSION).as_bytes())?;
         }
         self.files.clear();
-        self.dirs.clear();
         Ok(())
     }
 
@@ -117,10 +116,6 @@ impl<V: Vfs> Drop for BackupWriter<V> {
         // `FORMAT` sorts first, so it is deleted first.
         for path in &self.files {
             let _ = self.vfs.remove(path);
-        }
-        // A retry needs an empty target.
-        for dir in self.dirs.iter().rev().filter(|dir| **dir != self.target) {
-            self.vfs.discard_dir(dir);
         }
     }
 }
