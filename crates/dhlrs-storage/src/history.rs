@@ -226,6 +226,30 @@ impl<V: Vfs> LogHistory<V> {
         Ok(position)
     }
 
+    /// Returns the times in ms since 1970 that 0.1 has stored for the batches from `from` up to `until`.
+    pub fn times(
+        &self,
+        from: LogPosition,
+        until: LogPosition,
+    ) -> Result<BTreeMap<LogPosition, u64>, StorageError> {
+        let mut found = BTreeMap::new();
+        let firsts = &self.listing.times[times::before(&self.listing.times, from.0).len()..];
+        for first in firsts.iter().take_while(|first| **first <= until.0) {
+            self.at_either(|dir| {
+                let path = times_path(dir, *first);
+                let read = self.vfs.open_to_read(&path).and_then(|mut file| {
+                    times::read(&mut file, seed(&self.id), |batch, wall_ms| {
+                        if (from.0..=until.0).contains(&batch) {
+                            found.insert(LogPosition(batch), wall_ms);
+                        }
+                    })
+                });
+                read.map_err(|error| StorageError::io("read", &path, error))
+            })?;
+        }
+        Ok(found)
+    }
+
     /// Returns the path of each complete blob.
     pub fn blobs(&self) -> Result<BTreeMap<BlobHash, PathBuf>, StorageError> {
         let present = files(&self.vfs, &self.dir.join(BLOBS))?.into_iter();
@@ -262,21 +286,15 @@ impl<V: Vfs> LogHistory<V> {
     }
 
     /// Deletes the kept files that are not needed to restore any state since the given time.
-    /// `written_ms` gives the time of a file's last write.
-    pub fn trim(
-        &self,
-        since_ms: u64,
-        written_ms: impl Fn(&Path) -> Option<u64>,
-    ) -> Result<(), StorageError> {
+    pub fn trim(&self, since_ms: u64) -> Result<(), StorageError> {
         let mut copied = self.copies().list()?;
         copied.retain(|span| span.written_ms < since_ms);
         for span in copied {
             self.copies().remove(&span.dir)?;
         }
-        let is_old = |path: &Path| written_ms(path).is_some_and(|ms| ms < since_ms);
+        let is_old = |path: &Path| self.vfs.written_ms(path).is_some_and(|ms| ms < since_ms);
         let is_base = |covers: &&u64| {
-            self.checkpoint_ms(**covers, &written_ms)
-                .is_some_and(|ms| ms < since_ms)
+            self.checkpoint_ms(**covers).is_some_and(|ms| ms < since_ms)
                 && self.checkpoint(**covers).is_ok()
         };
         let nowhere = Path::new("");
@@ -338,9 +356,12 @@ impl<V: Vfs> LogHistory<V> {
         Ok([recent?, requested?].concat())
     }
 
-    fn checkpoint_ms(&self, covers: u64, written_ms: impl Fn(&Path) -> Option<u64>) -> Option<u64> {
+    fn checkpoint_ms(&self, covers: u64) -> Option<u64> {
         let mut dirs = ["", RECENT, HISTORY].into_iter();
-        dirs.find_map(|folder| written_ms(&checkpoint_path(&self.dir.join(folder), covers)))
+        dirs.find_map(|folder| {
+            self.vfs
+                .written_ms(&checkpoint_path(&self.dir.join(folder), covers))
+        })
     }
 
     /// Returns the segments of this log. The history can also contain segments of a damaged log that this log replaced.

@@ -1,6 +1,7 @@
 //! Data that released versions have written opens whole.
 
 mod primitives;
+mod times;
 
 use std::{
     fs,

@@ -3,7 +3,7 @@
 mod retention;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -111,7 +111,7 @@ impl Upkeep {
         match self.keep {
             Some(keep) => {
                 let since_ms = epoch_ms(SystemTime::now()).saturating_sub(ms(keep));
-                let trim = |own: &StoreFiles| own.history.trim(since_ms, written_ms).err();
+                let trim = |own: &StoreFiles| own.history.trim(since_ms).err();
                 errors.extend(stores.iter().filter_map(trim));
             }
             None => {
@@ -173,11 +173,10 @@ impl Upkeep {
         let mut kept = Vec::new();
         for store in stores {
             let (history, is_strong) = (&store.history, store.is_strong);
-            let (checkpoint_bytes, checkpoint_ms) =
-                history.newest_checkpoint(written_ms).unwrap_or_default();
+            let (checkpoint_bytes, checkpoint_ms) = history.newest_checkpoint().unwrap_or_default();
             let clock = (self.clocks.entry(store.name.clone()))
                 .or_insert_with(|| StoreClock::new(checkpoint_ms.unwrap_or(wall_ms), now));
-            let mut periods = history.recent_periods(written_ms);
+            let mut periods = history.recent_periods();
             if !is_strong {
                 periods = periods.and_then(|periods| history.join_periods(periods));
             }
@@ -233,10 +232,6 @@ impl Upkeep {
         };
         self.starts.insert(store.name.clone(), (outline, start));
     }
-}
-
-fn written_ms(file: &Path) -> Option<u64> {
-    Some(epoch_ms(file.metadata().ok()?.modified().ok()?))
 }
 
 fn epoch_ms(time: SystemTime) -> u64 {

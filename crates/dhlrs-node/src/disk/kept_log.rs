@@ -29,12 +29,19 @@ impl<V: Vfs> LogSource for Source<V> {
         until: u64,
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> Result<(), String> {
+        let (from, until) = (LogPosition::new(from), LogPosition::new(until));
         let read = self.0.open().and_then(|history| {
-            history.read(LogPosition::new(from), LogPosition::new(until), |piece| {
+            let times = history.times(from, until)?;
+            let time_of = |position| LogPiece::Time(times.get(&position).copied());
+            history.read(from, until, |piece| {
                 Ok::<_, StorageError>(match piece {
-                    Recovered::Chunk(chunk) => take(LogPiece::Chunk(chunk)),
-                    Recovered::Batch { mut records, .. } => {
-                        records.all(|record| take(LogPiece::Record(record)))
+                    Recovered::Chunk(chunk) => take(time_of(from)) && take(LogPiece::Chunk(chunk)),
+                    Recovered::Batch {
+                        position,
+                        mut records,
+                    } => {
+                        take(time_of(position))
+                            && records.all(|record| take(LogPiece::Record(record)))
                     }
                 })
             })

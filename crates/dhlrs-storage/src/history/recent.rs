@@ -1,6 +1,6 @@
 //! The folder `recent` of a store: the history that is kept by default. The node decides how much of it stays.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::{LogHistory, RECENT, unless_missing};
 use crate::blobs::files;
@@ -42,12 +42,8 @@ pub struct Period {
 
 impl<V: Vfs> LogHistory<V> {
     /// Returns the periods of the recent history, the oldest first, and deletes its files that no replay can use.
-    /// `written_ms` gives the time of a file's last write.
-    pub fn recent_periods(
-        &self,
-        written_ms: impl Fn(&Path) -> Option<u64>,
-    ) -> Result<Vec<Period>, StorageError> {
-        let (mut periods, mut next) = (self.own_periods(written_ms)?, 0);
+    pub fn recent_periods(&self) -> Result<Vec<Period>, StorageError> {
+        let (mut periods, mut next) = (self.own_periods()?, 0);
         for span in self.copies().list()? {
             if span.is_retained() {
                 continue;
@@ -71,10 +67,7 @@ impl<V: Vfs> LogHistory<V> {
         Ok(periods)
     }
 
-    fn own_periods(
-        &self,
-        written_ms: impl Fn(&Path) -> Option<u64>,
-    ) -> Result<Vec<Period>, StorageError> {
+    fn own_periods(&self) -> Result<Vec<Period>, StorageError> {
         let dir = self.dir.join(RECENT);
         let recent = unless_missing(list(&self.vfs, &dir))?;
         // Without a current log, the id is unknown.
@@ -94,7 +87,7 @@ impl<V: Vfs> LogHistory<V> {
         }
         let mut periods = Vec::from_iter(beginnings.iter().enumerate().map(|(at, from)| Period {
             checkpoint: (recent.checkpoints.contains(from)).then(|| checkpoint_path(&dir, *from)),
-            end_ms: (beginnings.get(at + 1)).and_then(|end| self.checkpoint_ms(*end, &written_ms)),
+            end_ms: (beginnings.get(at + 1)).and_then(|end| self.checkpoint_ms(*end)),
             from: *from,
             ..Period::default()
         }));
@@ -213,12 +206,9 @@ impl<V: Vfs> LogHistory<V> {
     }
 
     /// Returns the size of the newest checkpoint, and the time of its last write. `None`: there is no checkpoint.
-    pub fn newest_checkpoint(
-        &self,
-        written_ms: impl Fn(&Path) -> Option<u64>,
-    ) -> Option<(u64, Option<u64>)> {
+    pub fn newest_checkpoint(&self) -> Option<(u64, Option<u64>)> {
         let path = checkpoint_path(&self.dir, *self.listing.checkpoints.last()?);
-        Some((self.bytes_of([&path]), written_ms(&path)))
+        Some((self.bytes_of([&path]), self.vfs.written_ms(&path)))
     }
 
     fn remove_files<'a>(

@@ -94,13 +94,13 @@ fn copied_spans_are_backed_up_and_expire_by_their_first_age() {
 
     let history = dir.history("main").unwrap();
     assert_eq!(history.kept_bytes().unwrap(), 21);
-    let periods = history.recent_periods(|_| None).unwrap();
+    let periods = history.recent_periods().unwrap();
     assert_eq!(
         Vec::from_iter(periods.iter().map(|own| own.end_ms)),
         [Some(20), Some(30)]
     );
     history.remove_period(&periods[0]).unwrap();
     assert_eq!(ages("data"), [10, 30]);
-    history.trim(25, |_| None).unwrap();
+    history.trim(25).unwrap();
     assert_eq!(ages("data"), [30]);
 }

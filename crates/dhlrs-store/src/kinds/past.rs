@@ -43,8 +43,7 @@ pub struct PastReader {
     /// At `revision_max`, the reader also stops before a write after this time in ms since 1970, because a change of a
     /// deadline makes no revision. `None`: it takes all such writes.
     until_ms: Option<u64>,
-    /// The time that the log has given for the following records, in ms since 1970. `None`: it has given none.
-    writer_ms: Option<u64>,
+    clock: LogClock,
     path: Path<'static>,
     /// The checkpoint reader. `None`: the checkpoint has been read completely.
     reader: Option<ImageReader>,
@@ -61,7 +60,7 @@ impl PastReader {
             config,
             revision_max,
             until_ms: None,
-            writer_ms: None,
+            clock: LogClock::default(),
             path,
             reader: Some(ImageReader::default()),
             state: Restored::default(),
@@ -89,6 +88,7 @@ impl PastReader {
             return Ok(());
         };
         reader.push(chunk)?;
+        self.wall_ms = self.clock.group_ms;
         if let Some(revision) = reader
             .revision()
             .filter(|revision| *revision > self.revision_max)
@@ -104,7 +104,6 @@ impl PastReader {
 
     /// Reads the records in an entry of a Raft log.
     fn ticket(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
-        self.writer_ms = None;
         unpack(bytes)?
             .into_iter()
             .try_for_each(|record| self.apply(record))
@@ -155,7 +154,7 @@ impl PastReader {
     /// Applies all input received so far to the state.
     fn settle(&mut self) -> Result<(), StoreError> {
         if let Some(mut reader) = self.reader.take() {
-            self.wall_ms = reader.written_ms;
+            self.wall_ms = reader.written_ms.or(self.wall_ms);
             self.state = std::mem::take(reader.restored(self.config.replication.as_ref())?);
             self.state
                 .kind
@@ -169,7 +168,7 @@ impl PastReader {
 
     fn apply(&mut self, record: Record) -> Result<(), StoreError> {
         self.settle()?;
-        let wall_ms = time_of(&record, &mut self.writer_ms);
+        let wall_ms = self.clock.time_of(&record);
         let is_late = self.until_ms.is_some() && wall_ms > self.until_ms;
         self.is_done |= revision_after(&record).is_some_and(|next| next > self.revision_max)
             || is_late && self.state.head.revision >= self.revision_max;
@@ -197,17 +196,35 @@ fn revision_after(record: &Record) -> Option<u64> {
     }
 }
 
-/// Returns the time at which a record was written, in ms since 1970. `None`: the record is no write, or has no time.
-/// `writer_ms` keeps the time of the last `Writer` record.
-fn time_of(record: &Record, writer_ms: &mut Option<u64>) -> Option<u64> {
-    match record {
-        Record::Change { meta, .. } => writer_ms.or(meta.stamp.map(|(wall_ms, _)| wall_ms)),
-        Record::Deadlines(_) => *writer_ms,
-        Record::Writer(writer) => {
-            *writer_ms = Some(writer.wall_ms);
-            None
+/// The times that a log has given for the current commit group, in ms since 1970.
+#[derive(Debug, Default)]
+struct LogClock {
+    /// The time of the last `Writer` record. `None`: the group has had none.
+    writer_ms: Option<u64>,
+    /// The time that 0.1 has stored beside the log. `None`: there is none.
+    group_ms: Option<u64>,
+}
+
+impl LogClock {
+    const fn of_group(group_ms: Option<u64>) -> Self {
+        Self {
+            writer_ms: None,
+            group_ms,
         }
-        _ => record.wall_ms(),
+    }
+
+    /// Returns the time at which the next record was written. `None`: the record is no write, or has no time.
+    fn time_of(&mut self, record: &Record) -> Option<u64> {
+        let logged_ms = self.writer_ms.or(self.group_ms);
+        match record {
+            Record::Change { meta, .. } => logged_ms.or(meta.stamp.map(|(wall_ms, _)| wall_ms)),
+            Record::Deadlines(_) => logged_ms,
+            Record::Writer(writer) => {
+                self.writer_ms = Some(writer.wall_ms);
+                None
+            }
+            _ => record.wall_ms(),
+        }
     }
 }
 

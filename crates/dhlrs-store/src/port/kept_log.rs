@@ -27,6 +27,9 @@ pub trait LogSource: fmt::Debug + Send + Sync {
 
 #[derive(Clone, Copy, Debug)]
 pub enum LogPiece<'a> {
+    /// Precedes a checkpoint or a commit group. Has the time that 0.1 has stored for it beside the log, in ms since 1970.
+    /// `None`: there is no such time.
+    Time(Option<u64>),
     /// A chunk of a checkpoint.
     Chunk(&'a [u8]),
     Record(&'a [u8]),

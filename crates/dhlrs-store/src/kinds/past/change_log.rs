@@ -78,10 +78,10 @@ impl ChangeLogReader {
             .min()
             .unwrap_or(u64::MAX);
         let beginnings = self.log.beginnings().map_err(unreadable)?;
-        let Some((at, first)) = self.last_before(&beginnings, revision_max)? else {
+        let Some((at, first)) = last_before(&*self.log, &beginnings, revision_max)? else {
             let oldest = beginnings
                 .first()
-                .map(|from| self.revision_at(*from))
+                .map(|from| revision_at(&*self.log, *from))
                 .transpose()?;
             let mut nothing = Replayed::default();
             nothing.last_page.missing_revision =
@@ -111,39 +111,40 @@ impl ChangeLogReader {
         };
         Ok(found)
     }
+}
 
-    /// Returns the index and the revision of the last beginning that precedes a revision.
-    fn last_before(
-        &self,
-        beginnings: &[u64],
-        revision: u64,
-    ) -> Result<Option<(usize, u64)>, Refusal> {
-        let (mut found, mut open) = (None, 0..beginnings.len());
-        while !open.is_empty() {
-            let middle = open.start.midpoint(open.end);
-            let own = self.revision_at(beginnings[middle])?;
-            if own < revision {
-                found = Some((middle, own));
-                open.start = middle + 1;
-            } else {
-                open.end = middle;
-            }
+/// Returns the index and the revision of the last beginning that precedes a revision.
+pub(super) fn last_before(
+    log: &dyn LogSource,
+    beginnings: &[u64],
+    revision: u64,
+) -> Result<Option<(usize, u64)>, Refusal> {
+    let (mut found, mut open) = (None, 0..beginnings.len());
+    while !open.is_empty() {
+        let middle = open.start.midpoint(open.end);
+        let own = revision_at(log, beginnings[middle])?;
+        if own < revision {
+            found = Some((middle, own));
+            open.start = middle + 1;
+        } else {
+            open.end = middle;
         }
-        Ok(found)
     }
+    Ok(found)
+}
 
-    fn revision_at(&self, beginning: u64) -> Result<u64, Refusal> {
-        let (mut image, mut pushed) = (ImageReader::default(), Ok(()));
-        let read = self.log.read(beginning, beginning, &mut |piece| {
-            if let LogPiece::Chunk(chunk) = piece {
-                pushed = image.push(chunk);
-            }
-            pushed.is_ok() && image.revision().is_none()
-        });
-        read.map_err(unreadable)?;
-        pushed.map_err(unreadable)?;
-        Ok(image.revision().unwrap_or(0))
-    }
+/// Returns the revision of a checkpoint, without building its tree.
+fn revision_at(log: &dyn LogSource, beginning: u64) -> Result<u64, Refusal> {
+    let (mut image, mut pushed) = (ImageReader::default(), Ok(()));
+    let read = log.read(beginning, beginning, &mut |piece| {
+        if let LogPiece::Chunk(chunk) = piece {
+            pushed = image.push(chunk);
+        }
+        pushed.is_ok() && image.revision().is_none()
+    });
+    read.map_err(unreadable)?;
+    pushed.map_err(unreadable)?;
+    Ok(image.revision().unwrap_or(0))
 }
 
 /// One replay, which keeps the newest changes that a request selects.
@@ -156,6 +157,8 @@ struct Pass<'a> {
     image: ImageReader,
     chunk_bytes: u64,
     spans: Option<SpanReader<'a>>,
+    /// The time that 0.1 has stored for the current commit group, in ms since 1970. `None`: there is none.
+    group_ms: Option<u64>,
     selector: Selector,
     /// The revision after the last record. 0: there was no record.
     revision: u64,
@@ -181,6 +184,7 @@ impl<'a> Pass<'a> {
                 .attributions
                 .as_deref()
                 .map(|source| SpanReader::new(source, None)),
+            group_ms: None,
             selector: Selector::new(request.pattern.clone(), Kinds::ALL),
             revision: 0,
             latest_ms: None,
@@ -193,6 +197,10 @@ impl<'a> Pass<'a> {
     /// Returns whether the replay goes on.
     fn take(&mut self, piece: LogPiece<'_>) -> Result<bool, Refusal> {
         match piece {
+            LogPiece::Time(group_ms) => {
+                self.group_ms = group_ms;
+                Ok(true)
+            }
             LogPiece::Chunk(_) if self.image.watches.is_some() => Ok(true),
             LogPiece::Chunk(chunk) => {
                 self.chunk_bytes += chunk.len() as u64;
@@ -237,7 +245,8 @@ impl<'a> Pass<'a> {
             }
             (writer, _) => writer.clone(),
         };
-        let written_ms = changes.meta.stamp.map_or(0, |(wall_ms, _)| wall_ms);
+        let sent_ms = changes.meta.stamp.map(|(wall_ms, _)| wall_ms);
+        let written_ms = self.group_ms.or(sent_ms).unwrap_or(0);
         let (wall_ms, principal) =
             writer.map_or((written_ms, None), |own| (own.wall_ms, own.principal));
         self.found.last_page.begins_ms.get_or_insert(wall_ms);

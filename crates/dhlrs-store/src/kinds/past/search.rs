@@ -9,10 +9,11 @@ use crate::config::{Config, Replication};
 use crate::durable::entry::unpack;
 use crate::durable::image::{Part, parts};
 use crate::durable::record::Record;
-use crate::kinds::image::ImageReader;
-use crate::kinds::past::change_log::{TREE_BYTES_PER_CHUNK_BYTE, check_memory, unreadable};
+use crate::kinds::past::change_log::{
+    TREE_BYTES_PER_CHUNK_BYTE, check_memory, last_before, unreadable,
+};
 use crate::kinds::past::trail::{BranchChange, Trail};
-use crate::kinds::past::{PastReader, PastStore};
+use crate::kinds::past::{LogClock, PastReader, PastStore};
 use crate::migrate::revision_writer;
 use crate::port::attribution::AttributionSource;
 use crate::port::kept_log::{LogPiece, LogSource};
@@ -149,10 +150,9 @@ impl PastLog {
     }
 
     fn at_revision(&self, asked: RevisionFrom) -> Result<Option<PastStore>, PastError> {
-        for span in self.spans() {
-            if self.first_revision(span)? > asked.number {
-                continue;
-            }
+        let after = asked.number.saturating_add(1);
+        let last = last_before(&*self.source, &self.beginnings, after)?;
+        for span in (0..last.map_or(0, |(span, _)| span + 1)).rev() {
             let state = self.replay(span, asked.number)?;
             let nearest = state.revision();
             if nearest.number > asked.number {
@@ -218,11 +218,16 @@ impl PastLog {
 
     fn scan(&self, span: usize, until_ms: u64) -> Result<SpanTimes, Refusal> {
         let mut times = SpanTimes::default();
-        let (mut incarnation, mut writer_ms) = (None, None);
+        let mut incarnation = None;
+        let mut clock = LogClock::default();
         let notes = self.attributions.as_deref();
         let mut notes = notes.map(|source| SpanReader::new(source, None));
         self.each_piece(span, |piece| {
             let records = match piece {
+                LogPiece::Time(group_ms) => {
+                    clock = LogClock::of_group(group_ms);
+                    return Ok(true);
+                }
                 LogPiece::Chunk(_) if incarnation.is_some() => return Ok(true),
                 LogPiece::Chunk(chunk) => {
                     let head = parts(chunk).find_map(|part| match part {
@@ -239,13 +244,10 @@ impl PastLog {
                     return Ok(true);
                 }
                 LogPiece::Record(bytes) => vec![Record::decode(bytes).map_err(unreadable)?],
-                LogPiece::Group { records } => {
-                    writer_ms = None;
-                    unpack(records).map_err(unreadable)?
-                }
+                LogPiece::Group { records } => unpack(records).map_err(unreadable)?,
             };
             for record in records {
-                let mut wall_ms = super::time_of(&record, &mut writer_ms);
+                let mut wall_ms = clock.time_of(&record);
                 match (&record, notes.as_mut().zip(incarnation)) {
                     (
                         Record::Incarnation(own) | Record::Continued(own) | Record::Succeeded(own),
@@ -253,8 +255,10 @@ impl PastLog {
                     ) => {
                         incarnation = Some(*own);
                     }
-                    // The change itself has only the time of its sender.
-                    (Record::Change { meta, .. }, Some((notes, own))) if writer_ms.is_none() => {
+                    // The history lists a change of 0.1 with the time of its note.
+                    (Record::Change { meta, .. }, Some((notes, own)))
+                        if clock.writer_ms.is_none() =>
+                    {
                         let note = notes.note(own.0, meta.revision)?.unwrap_or_default();
                         let writer = revision_writer(note).map_err(unreadable)?;
                         wall_ms = writer.map(|writer| writer.wall_ms).or(wall_ms);
@@ -277,18 +281,6 @@ impl PastLog {
             Ok(true)
         })?;
         Ok(times)
-    }
-
-    /// Returns the revision of a span's checkpoint, without building its tree.
-    fn first_revision(&self, span: usize) -> Result<u64, Refusal> {
-        let mut image = ImageReader::default();
-        self.each_piece(span, |piece| {
-            if let LogPiece::Chunk(chunk) = piece {
-                image.push(chunk).map_err(unreadable)?;
-            }
-            Ok(matches!(piece, LogPiece::Chunk(_)) && image.revision().is_none())
-        })?;
-        Ok(image.revision().unwrap_or(0))
     }
 
     /// Returns the indexes of the spans, the newest first.
@@ -316,6 +308,10 @@ impl PastLog {
         let mut chunk_bytes = 0;
         self.each_piece(span, |piece| {
             let taken = match piece {
+                LogPiece::Time(group_ms) => {
+                    reader.clock = LogClock::of_group(group_ms);
+                    return Ok(true);
+                }
                 LogPiece::Chunk(chunk) => {
                     chunk_bytes += chunk.len() as u64;
                     reader.chunk(chunk)

@@ -58,6 +58,7 @@ impl LogStart {
                     }
                 }
             }
+            LogPiece::Time(_) => {}
             LogPiece::Record(bytes) => self.wall_ms = time_of(&Record::decode(bytes)?),
             LogPiece::Group { records } => self.wall_ms = unpack(records)?.iter().find_map(time_of),
         }

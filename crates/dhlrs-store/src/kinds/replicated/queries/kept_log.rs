@@ -92,6 +92,7 @@ impl KeptLog {
         let mut take = |piece: LogPiece<'_>| -> Result<bool, StoreError> {
             let record = match piece {
                 LogPiece::Chunk(chunk) => return reader.push(chunk).map(|()| true),
+                LogPiece::Time(_) => return Ok(true),
                 LogPiece::Record(bytes) => Record::decode(bytes)?,
                 LogPiece::Group { .. } => return Ok(false),
             };
