@@ -68,8 +68,8 @@ impl From<TransportError> for End {
 pub(crate) enum TopicUse {
     /// A publication, identified by its index in the store.
     Changes(usize),
-    /// Commands to the store. `stamps`: each value gets its time of arrival.
-    Commands { stamps: bool },
+    /// Commands to the store.
+    Commands,
     /// The messages of devices, from a broker like MQTT.
     Messages,
     /// The events of the store's replicas.
@@ -149,7 +149,7 @@ impl TopicTask {
                 TopicUse::Changes(publication) => {
                     publishing::run(self, publication, &mut progress).await
                 }
-                TopicUse::Commands { .. } => consuming::run(self, &mut progress).await,
+                TopicUse::Commands => consuming::run(self, &mut progress).await,
                 TopicUse::Messages => messages::receiving::run(self, &mut progress).await,
                 TopicUse::Replicas => replicating::run(self, &mut progress).await,
             };
@@ -182,7 +182,7 @@ impl TopicTask {
                 End::Stopped(why) => {
                     let used_for = match self.used_for {
                         TopicUse::Changes(_) => "published",
-                        TopicUse::Commands { .. } | TopicUse::Messages => "consumed",
+                        TopicUse::Commands | TopicUse::Messages => "consumed",
                         TopicUse::Replicas => "used",
                     };
                     warn!(store = %self.store, topic = %self.url, "the topic is no longer {used_for}: {why}");
@@ -255,7 +255,7 @@ impl TopicTask {
         progress.told_at = Some(Instant::now());
         let used_for = match self.used_for {
             TopicUse::Changes(_) => "publish",
-            TopicUse::Commands { .. } | TopicUse::Messages => "consume",
+            TopicUse::Commands | TopicUse::Messages => "consume",
             TopicUse::Replicas => "replicate",
         };
         let status = TopicStatus {

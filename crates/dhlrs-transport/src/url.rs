@@ -103,11 +103,6 @@ impl TransportUrl {
         self.query.db
     }
 
-    /// Whether the URL has the option `lists`. It has no effect: lists are always published as arrays.
-    pub fn lists(&self) -> bool {
-        self.query.lists
-    }
-
     /// Whether the option `history` asks for a topic that keeps all its records.
     pub fn history(&self) -> bool {
         self.query.history

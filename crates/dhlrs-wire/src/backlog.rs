@@ -81,5 +81,5 @@ pub struct ProbeAnswer {
 
 /// The reason of the writes with which a forward repairs its target.
 pub const FORWARD_REPAIR: &str = "forward repair";
-/// The reason of the records that only reconcile a `?history` topic with its store.
+/// The reason of the records that only reconcile a topic with its store.
 pub const TOPIC_REPAIR: &str = "topic repair";

@@ -213,14 +213,14 @@ pub struct ServeArgs {
     /// Consumes write commands from a broker topic, and applies them to the store (repeatable)
     ///
     /// A command is a record that contains the path of a matching bag node and its new value as JSON. A record without a value
-    /// removes the bag node.
+    /// removes the bag node. Each value gets its time of arrival in the attribute `at`, so an equal reading is a change too.
     ///
     /// With mqtt://HOST/TOPIC, each message below TOPIC is stored, and its levels are the labels:
     /// 'plant/devices.*=mqtt://localhost/zigbee2mqtt'.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub consume: Vec<TopicOption>,
-    /// Writes the time of arrival of each consumed value to its attribute `at`, so that equal readings count as changes
-    #[arg(long, requires = "consume")]
+    /// Changes nothing: each consumed value gets its time of arrival
+    #[arg(long, hide = true)]
     pub stamp: bool,
     /// Registers a program or a URL as a function that rules can call (repeatable)
     ///

@@ -244,10 +244,14 @@ pub(crate) async fn read_nodes(store: &StoreHandle, path: &str) -> Result<Tree> 
     Ok(tree_of(rows))
 }
 
+/// The attribute with the time of a consumed command. The model has no clock, so it lacks this attribute.
+pub(crate) const ARRIVAL: &str = "at";
+
 /// The first row is the top.
 pub(crate) fn tree_of(rows: Vec<dhlrs_wire::ReadRow>) -> Tree {
     let (mut tree, mut labels) = (Tree::default(), Vec::new());
-    for row in rows {
+    for mut row in rows {
+        row.attributes.remove(ARRIVAL);
         labels.truncate(row.depth.into());
         labels.push(row.name);
         let node = labels[1..]

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::Result;
 use crate::case::Case;
-use crate::client::{Client, json_of, read, read_nodes, tree_of};
+use crate::client::{ARRIVAL, Client, json_of, read, read_nodes, tree_of};
 use crate::event::Event;
 use crate::lists::{document, ranked, values_only};
 use crate::model::{RECORD, Tree, in_record};
@@ -216,7 +216,11 @@ impl Observer {
                 *self.watched.at(path) = stored(change.path.as_str()).await?.0
             }
         }
-        for attribute in &change.attributes {
+        for attribute in change
+            .attributes
+            .iter()
+            .filter(|own| own.name.as_str() != ARRIVAL)
+        {
             let path = format!("{path}.?{}", attribute.name);
             match &attribute.new {
                 Some(value) => *self.watched.at(&path) = json_of(value),

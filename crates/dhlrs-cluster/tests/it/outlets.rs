@@ -59,7 +59,9 @@ async fn numbers(store: &StoreHandle) -> Arc<Mutex<Vec<i64>>> {
     let seen = numbers.clone();
     let note = move |event: &Event<'_>, _: &mut Reactions| {
         for change in event.changes() {
-            if let dhlrs_bag::Shown::Scalar(value) = &change.new {
+            if let dhlrs_bag::Shown::Scalar(value) = &change.new
+                && change.kind != dhlrs_bag::ChangeKind::Attributes
+            {
                 seen.lock().unwrap().extend(value.as_int());
             }
         }

@@ -60,10 +60,10 @@ impl StoreOptions {
         options
     }
 
-    /// Gives each [consumed](Self::consume) value its time of arrival, as [`SetBuilder::stamp`](crate::SetBuilder::stamp) does.
+    /// Changes nothing: each [consumed](Self::consume) value gets its time of arrival.
+    #[doc(hidden)]
     #[must_use]
-    pub const fn stamp_commands(mut self) -> Self {
-        self.stamps_commands = true;
+    pub const fn stamp_commands(self) -> Self {
         self
     }
 
@@ -97,7 +97,6 @@ impl StoreOptions {
         forwards
             .chain(modes)
             .chain(records)
-            .chain((self.stamps_commands && !self.consumed.is_empty()).then(|| "stamp".to_owned()))
             .chain(
                 topics
                     .map(|(verb, (pattern, url))| format!("{verb} {pattern} {}", topic_name(url))),

@@ -50,8 +50,6 @@ pub struct StoreOptions {
     /// The modes of the forwards, the bound of a backlog, and the spool of a strong store.
     pub(crate) outlets: OutletOptions,
     pub(crate) pace: Option<NonZeroU64>,
-    /// Whether consumed commands get their time of arrival.
-    pub(crate) stamps_commands: bool,
     /// Each published pattern, with the URL of the topic that receives its changes.
     pub(crate) publications: Vec<(Pattern, String)>,
     /// The URL of each consumed topic, with the pattern of the paths that its commands may write.
@@ -271,7 +269,6 @@ impl StoreOptions {
             bindings: Bindings::new(),
             forwards: Vec::new(),
             pace: None,
-            stamps_commands: false,
             outlets: OutletOptions {
                 backlog_bytes_max: BACKLOG_BYTES_MAX,
                 modes: Vec::new(),

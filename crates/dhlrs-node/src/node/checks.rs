@@ -184,10 +184,6 @@ pub(super) fn topics(
                 topics.push(subscription(topic, &topics)?);
                 continue;
             }
-            if url.lists() && !matches!(used_for, TopicUse::Changes(_)) {
-                let message = format!("{url}: only a published topic supports the option ?lists");
-                return Err(NodeError::new(NodeErrorKind::Config, message));
-            }
             if url.history() && matches!(used_for, TopicUse::Replicas) {
                 let message = format!(
                     "{url}: only a published or consumed topic supports the option ?history"
@@ -211,10 +207,7 @@ pub(super) fn topics(
             // The store records its read position under the topic's name.
             let is_same =
                 |(store, _, known, its): &(StoreName, Pattern, TransportUrl, TopicUse)| {
-                    let both = matches!(
-                        (its, used_for),
-                        (TopicUse::Commands { .. }, TopicUse::Commands { .. })
-                    );
+                    let both = matches!((its, used_for), (TopicUse::Commands, TopicUse::Commands));
                     both && *store == name && known.path() == url.path()
                 };
             if topics.iter().any(is_same) {
@@ -254,13 +247,12 @@ pub(super) fn paused_topics(
 
 /// Returns the pattern, the URL and the use of each topic of a store.
 fn topic_uses(options: &StoreOptions) -> Result<Vec<(Pattern, &str, TopicUse)>, NodeError> {
-    let stamps = options.stamps_commands;
     let whole = Pattern::subtree_of(&Path::default())
         .map_err(|error| NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error))?;
     let published = (options.publications.iter().enumerate())
         .map(|(number, (pattern, url))| (pattern.clone(), url.as_str(), TopicUse::Changes(number)));
     let consumed = (options.consumed.iter())
-        .map(|(pattern, url)| (pattern.clone(), url.as_str(), TopicUse::Commands { stamps }));
+        .map(|(pattern, url)| (pattern.clone(), url.as_str(), TopicUse::Commands));
     let replicated =
         (options.topics.iter()).map(|url| (whole.clone(), url.as_str(), TopicUse::Replicas));
     Ok(published.chain(consumed).chain(replicated).collect())
@@ -278,10 +270,10 @@ fn subscription(
         other.0 == store && matches!(other.3, TopicUse::Messages) && are_nested(&other.1, &pattern)
     };
     let mistake = match used_for {
-        TopicUse::Commands { .. } if others.iter().any(is_nested) => Some(format!("{pattern} overlaps the pattern \
+        TopicUse::Commands if others.iter().any(is_nested) => Some(format!("{pattern} overlaps the pattern \
             of another --consume, so their messages would erase each other: consume each into its own bag")),
-        TopicUse::Commands { .. } if others.iter().any(is_same) => Some("it is specified twice for one pattern".to_owned()),
-        TopicUse::Commands { .. } => TopicMap::new(&pattern, &url).err(),
+        TopicUse::Commands if others.iter().any(is_same) => Some("it is specified twice for one pattern".to_owned()),
+        TopicUse::Commands => TopicMap::new(&pattern, &url).err(),
         _ => Some("MQTT keeps no log, so a store can only consume from it; send commands with a --function".to_owned()),
     };
     match mistake {

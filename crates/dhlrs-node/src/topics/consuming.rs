@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::topics::command::{Command, check_entry};
 use crate::topics::event;
 use crate::topics::structured::check_subject;
-use crate::topics::{CHECK_EVERY, End, Progress, TopicTask, TopicUse};
+use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
 /// The maximum number of commands in flight.
 const BATCH_RECORDS_MAX: usize = 64;
@@ -274,7 +274,6 @@ impl<'a> Session<'a> {
 
     /// Writes the commands up to the first one that is unreadable or refused, and returns their number.
     async fn write(&mut self, batch: &[Taken]) -> Result<usize, Refused> {
-        let stamps = matches!(self.task.used_for, TopicUse::Commands { stamps: true });
         let writes = batch.iter().map_while(|taken| {
             let command = taken.command.as_ref().ok()?;
             // The record of a repair is no new reading.
@@ -285,8 +284,8 @@ impl<'a> Session<'a> {
             let mut edits = Vec::new();
             if !taken.is_echo {
                 edits.push(command.edit.clone());
-                if let (Edit::Set { path, .. }, true) =
-                    (&command.edit.edit, stamps && repair.is_none())
+                if let Edit::Set { path, .. } = &command.edit.edit
+                    && repair.is_none()
                 {
                     edits.push(stamp(path));
                 }

@@ -73,7 +73,7 @@ impl Session<'_> {
             &self.source,
             self.revision(number),
             0,
-            self.task.url.history().then(|| TOPIC_REPAIR.to_owned()),
+            Some(TOPIC_REPAIR.to_owned()),
             &[self.subscriber],
         );
         let random = random_bytes().unwrap_or_default();

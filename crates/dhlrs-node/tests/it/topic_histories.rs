@@ -8,7 +8,7 @@ use crate::mesh::{Mesh, start, start_again, store};
 use crate::topics::{ORDERS, Program, SHOP, even, until_gap, with};
 
 #[tokio::test]
-async fn each_stamped_command_is_a_record_of_the_history_even_if_it_is_equal() {
+async fn each_command_is_a_record_of_the_history_even_if_it_is_equal() {
     let mesh = Mesh::default();
     let sensor = Program::at(&mesh, ORDERS).await;
     let levels = Vec::from_iter((0..200).map(|number| (number / 3).to_string()));
@@ -21,7 +21,6 @@ async fn each_stamped_command_is_a_record_of_the_history_even_if_it_is_equal() {
     let both = |store: StoreOptions| {
         store
             .consume("**", ORDERS)
-            .stamp_commands()
             .publish("**", &format!("{SHOP}?history"))
     };
     let _node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;
@@ -61,7 +60,6 @@ async fn a_consumed_repair_gets_no_stamp_and_stays_marked() {
     let both = |store: StoreOptions| {
         store
             .consume("**", ORDERS)
-            .stamp_commands()
             .publish("**", &format!("{SHOP}?history"))
     };
     let _node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;

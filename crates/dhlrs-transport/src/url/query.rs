@@ -15,6 +15,7 @@ pub(super) struct Query {
     pub(super) key: Option<PublicKey>,
     pub(super) also: Vec<Box<str>>,
     pub(super) db: Option<u16>,
+    /// The option `lists` has no effect. It is printed, because the URL names the stored cursor of a publication.
     pub(super) lists: bool,
     pub(super) history: bool,
     pub(super) mesh: Option<Box<str>>,
@@ -58,7 +59,7 @@ impl Query {
                 _ => {
                     let known = match is_broker {
                         true => {
-                            "the supported options are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists and ?history for a topic"
+                            "the supported options are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?history for a topic"
                         }
                         false if kind == "rns" => {
                             "the supported options are ?key=KEY, ?mesh=NAME and ?budget=5kB/h, each once, joined by &"

@@ -108,7 +108,7 @@ fn brokers_have_options() {
     let text = "redis://a/shop?also=b&also=[::1]:7&db=3&lists&history";
     let url: TransportUrl = text.parse().unwrap();
     assert_eq!(
-        (url.to_string().as_str(), url.db(), url.lists()),
+        (url.to_string().as_str(), url.db(), url.history()),
         (text, Some(3), true)
     );
     assert_eq!(

@@ -195,9 +195,6 @@ pub(super) fn with_bindings(
     args: &ServeArgs,
     name: &str,
 ) -> StoreOptions {
-    if args.stamp {
-        options = options.stamp_commands();
-    }
     if let Some(bytes) = args.backlog_max {
         options = options.backlog_bytes_max(bytes);
     }

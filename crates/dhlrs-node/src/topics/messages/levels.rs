@@ -72,7 +72,7 @@ impl<'a> TopicMap<'a> {
 
 /// Returns the decoded levels of a URL's path. A slash at the end adds none.
 pub(super) fn levels_of(url: &TransportUrl) -> Result<Vec<String>, String> {
-    if url.key().is_some() || url.lists() || url.history() {
+    if url.key().is_some() || url.history() {
         return Err("an MQTT URL cannot have options".to_owned());
     }
     let level = |text: &str| {
