@@ -55,6 +55,12 @@ impl Session<'_> {
         } else {
             0
         };
+        // A reader applies the removal of a key inside a list to its copy of the list, so the list must follow.
+        for path in gone.iter().filter_map(|key| Path::parse(key).ok()) {
+            for depth in 1..path.depth() {
+                equal.remove(&hash(path.head(depth).as_str()));
+            }
+        }
         let is_new = self.cursor.position.is_none();
         if is_new && !gone.is_empty() && self.recorded.all(tree).next().is_none() {
             let why = format!(

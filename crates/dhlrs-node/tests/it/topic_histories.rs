@@ -106,3 +106,31 @@ async fn a_restore_marks_its_records_in_a_history_and_is_a_gap() {
         [None, None, Some("topic repair")]
     );
 }
+
+#[tokio::test]
+async fn an_equal_document_is_a_record_of_each_of_its_fields_and_lists() {
+    let mesh = Mesh::default();
+    let sensor = Program::at(&mesh, ORDERS).await;
+    for _ in 0..2 {
+        let reading = r#"{"level":20,"probes":[{"t":1},{"t":2}]}"#;
+        sensor.send("tank", &[], Some(reading)).await;
+    }
+    let both = |store: StoreOptions| {
+        store
+            .consume("**", ORDERS)
+            .publish("**", &format!("{SHOP}?history"))
+    };
+    let _node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;
+    let history = Program::at(&mesh, SHOP).await;
+    until_async("both readings", || async {
+        history.records().await.len() >= 4
+    })
+    .await;
+    let records = history.records().await;
+    let keys = Vec::from_iter(records.iter().map(|record| record.key.as_deref().unwrap()));
+    assert_eq!(
+        keys,
+        ["tank.level", "tank.probes", "tank.level", "tank.probes"]
+    );
+    assert_eq!(records[3].body.as_ref().unwrap(), r#"[{"t":1},{"t":2}]"#);
+}

@@ -1,17 +1,22 @@
 //! Records of a revision: for each node that it changed, the path and the new value as JSON. The records are meant for
 //! external programs that know nothing about stores.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::formats::{file_to_json, text_to_json, value_to_json};
-use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Value, marks};
-use dhlrs_path::{Path, Pattern, PatternStep};
+use dhlrs_bag::{BagNode, ChangeKind, NodeId, Snapshot, Value, marks};
+use dhlrs_path::{Path, Pattern, PatternStep, Step};
 
 use crate::port::Revised;
 use crate::serving::forward::translate::{Way, regions};
 
 /// The attribute with the time at which a reading arrived.
 pub const STAMP: &str = "at";
+
+/// The maximum number of nodes in a list that a `**` pattern publishes as one record. Each change repeats the whole list.
+const LIST_NODES_MAX: usize = 4_096;
+/// The maximum size in bytes of the labels and values of such a list, so that its record fits a broker's limit.
+const LIST_BYTES_MAX: usize = 256 << 10;
 
 /// The change of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,11 +27,12 @@ pub struct NodeRecord {
     pub body: Option<String>,
 }
 
-/// Selects the nodes that get records: those that match a pattern. If the pattern has a `**`, only scalars get records.
+/// Selects the nodes that get records: those that match a pattern. If the pattern has a `**`, only scalars and lists get
+/// records.
 #[derive(Clone, Debug)]
 pub struct Recorded {
     pattern: Pattern,
-    /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars of any depth.
+    /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars and lists of any depth.
     depth: Option<usize>,
     counts_stamps: bool,
 }
@@ -43,7 +49,7 @@ impl Recorded {
         }
     }
 
-    /// Gives a matching node a record when it, or a node in it, gets a new timestamp in the attribute `at`.
+    /// Gives a matching node a record when it, an ancestor or a descendant gets a new timestamp in the attribute `at`.
     #[must_use]
     pub const fn with_stamps(mut self, counts_stamps: bool) -> Self {
         self.counts_stamps = counts_stamps;
@@ -68,30 +74,57 @@ impl Recorded {
         } = revised;
         let mut paths = Paths::default();
         let mut stamped = Paths::default();
+        let mut lists = [Lists::new(self, before), Lists::new(self, after)];
+        let mut touch = |path: &Path<'static>, whole: bool, found: &mut Paths| {
+            let [was, is] = lists.each_mut().map(|lists| lists.depth_along(path));
+            let Some(depth) = was.into_iter().chain(is).min() else {
+                return self.find(path, whole, [before, after], found);
+            };
+            let list = path.head(depth).into_owned();
+            if !found.contains(&list) {
+                self.find(&list, was != is, [before, after], found);
+            }
+        };
 
         for region in regions(&changes.list) {
             let stamp = |tree: &'a Snapshot| tree.stored_node(region.path)?.attribute(STAMP);
             let is_reading = self.counts_stamps
                 && matches!(stamp(after), Some(Value::Timestamp(_)))
                 && stamp(before) != stamp(after);
-            self.find(region.path, region.whole, [before, after], &mut paths);
+            touch(region.path, region.whole || is_reading, &mut paths);
             if is_reading {
-                self.find(region.path, false, [before, after], &mut stamped);
+                touch(region.path, true, &mut stamped);
             }
         }
         // The order of children is visible in an object.
         let sorted = changes.list.iter();
         let sorted = sorted.filter(|change| change.kind == ChangeKind::Sort);
         for change in sorted {
-            self.find(&change.path, false, [before, after], &mut paths);
+            touch(&change.path, false, &mut paths);
+        }
+        let [mut old, mut new] = lists;
+        if paths.list.len() > 1 {
+            // A list may replace the records of its values. If their removals came last, they would damage a reader's list.
+            let is_inside = |path: &Path<'static>| {
+                new.depth_along(path)
+                    .is_some_and(|depth| depth < path.depth())
+            };
+            let (inside, others): (Vec<_>, Vec<_>) = std::mem::take(&mut paths.list)
+                .into_iter()
+                .partition(is_inside);
+            paths.list = inside.into_iter().chain(others).collect();
         }
         paths.list.into_iter().filter_map(move |path| {
             let scalar = |tree: &'a Snapshot| tree.stored_node(&path)?.stored_value();
-            let is = self.body(after, &path);
+            let is = new.body(&path);
             // Most values are scalars, which can be compared without encoding them.
             let differs = match (scalar(before), scalar(after)) {
-                (Some(was), Some(is)) if !is.is_null() => was != is,
-                _ => self.body(before, &path) != is,
+                (Some(was), Some(value))
+                    if !value.is_null() && is.is_some() && old.depth_along(&path).is_none() =>
+                {
+                    was != value
+                }
+                _ => old.body(&path) != is,
             };
             (differs || is.is_some() && stamped.contains(&path))
                 .then_some(NodeRecord { path, body: is })
@@ -100,8 +133,9 @@ impl Recorded {
 
     /// Returns a record for each matching node of a tree, in the tree's order.
     pub fn all<'a>(&'a self, tree: &'a Snapshot) -> impl Iterator<Item = NodeRecord> + 'a {
-        self.paths(tree).filter_map(|path| {
-            let body = Some(self.body(tree, &path)?);
+        let mut lists = Lists::new(self, tree);
+        self.paths(tree).filter_map(move |path| {
+            let body = Some(lists.body(&path)?);
             Some(NodeRecord { path, body })
         })
     }
@@ -128,19 +162,7 @@ impl Recorded {
     /// Returns the value of a node as JSON. `None`: there is no such node, or it gets no records.
     #[must_use]
     pub fn body(&self, tree: &Snapshot, path: &Path<'_>) -> Option<String> {
-        if !self.pattern.matches_path(path) {
-            return None;
-        }
-        let node = tree.stored_node(path)?;
-        match (node.stored_value(), self.depth) {
-            (Some(value), _) => Some(value_json(value, &node)),
-            (None, Some(_)) => {
-                let mut text = String::new();
-                push_json(&node, &mut text);
-                Some(text)
-            }
-            (None, None) => None,
-        }
+        Lists::new(self, tree).body(path)
     }
 
     /// Finds the matching nodes at a touched path and among its ancestors. If `whole` is set, matching descendants are
@@ -176,6 +198,79 @@ impl Recorded {
         if self.pattern.matches_path(path) {
             found.add(path);
         }
+    }
+}
+
+/// The lists of a tree that a `**` pattern publishes whole. The nodes inside them get no records.
+struct Lists<'a> {
+    recorded: &'a Recorded,
+    tree: &'a Snapshot,
+    /// Whether each examined list is within the limits of one record.
+    fits: BTreeMap<NodeId, bool>,
+}
+
+impl<'a> Lists<'a> {
+    const fn new(recorded: &'a Recorded, tree: &'a Snapshot) -> Self {
+        Self {
+            recorded,
+            tree,
+            fits: BTreeMap::new(),
+        }
+    }
+
+    /// See [`Recorded::body`].
+    fn body(&mut self, path: &Path<'_>) -> Option<String> {
+        if !self.recorded.pattern.matches_path(path) {
+            return None;
+        }
+        let node = self.tree.stored_node(path)?;
+        let has_record = match self.depth_along(path) {
+            Some(depth) => depth == path.depth(),
+            None => self.recorded.depth.is_some() || node.stored_value().is_some(),
+        };
+        has_record.then(|| {
+            let mut text = String::new();
+            push_json(&node, &mut text);
+            text
+        })
+    }
+
+    /// Returns the depth of the outermost such list at or above a path.
+    fn depth_along(&mut self, path: &Path<'_>) -> Option<usize> {
+        if self.recorded.depth.is_some() {
+            return None;
+        }
+        let mut node = self.tree.root();
+        for (depth, step) in (1..).zip(path.steps()) {
+            node = match step {
+                Step::Label(label) => node.child(&label)?,
+                _ => self.tree.stored_node(&path.head(depth))?,
+            };
+            if self.is_short_list(node) && self.recorded.pattern.matches_path(&path.head(depth)) {
+                return Some(depth);
+            }
+        }
+        None
+    }
+
+    fn is_short_list(&mut self, node: BagNode<'_>) -> bool {
+        if !node.is_bag() || node.len() > LIST_NODES_MAX as u64 {
+            return false;
+        }
+        if let Some(fits) = self.fits.get(&node.id()) {
+            return *fits;
+        }
+        if marks::items(node).is_none() {
+            return false;
+        }
+        let mut bytes = 0;
+        let fits = node.stored_walk().enumerate().all(|(count, visited)| {
+            bytes += visited.node.label().as_str().len();
+            bytes += visited.node.stored_value().map_or(0, Value::encoded_bytes);
+            count < LIST_NODES_MAX && bytes <= LIST_BYTES_MAX
+        });
+        self.fits.insert(node.id(), fits);
+        fits
     }
 }
 

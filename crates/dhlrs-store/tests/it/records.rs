@@ -1,7 +1,7 @@
 //! Revisions as topic records, for programs that know nothing of stores.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
-use dhlrs_store::{Publication, Recorded, TopicCursor, Unpublished};
+use dhlrs_store::{Publication, Recorded, TopicCursor, Unpublished, content_from_json};
 
 use crate::bench::{Bench, config, path, resolvers, set};
 
@@ -129,4 +129,73 @@ fn a_path_tells_of_one_node() {
     ];
     let told = [r#"a {"b":1}"#, "/", r#"a {"b":1,"c":1.0}"#, "/", "a -", "/"];
     assert_eq!(records("a", changes), told);
+}
+
+fn document(at: &str, json: &str) -> GuardedEdit {
+    Edit::set(path(at), content_from_json(json.as_bytes()).unwrap()).into()
+}
+
+#[test]
+fn a_pattern_of_any_depth_tells_of_a_list_as_one_array() {
+    let changes = vec![
+        vec![document(
+            "orders.o1",
+            r#"{"n":1,"lines":[{"sku":"tea"},{"sku":[[2]]}]}"#,
+        )],
+        vec![set("orders.o1.lines.#0.sku", "milk")],
+        vec![rename("orders.o1.lines.#1", "orders.o1.lines.#0")],
+        vec![set("orders.o1.n", 2)],
+        vec![remove("orders.o1.lines.#0")],
+        vec![remove("orders.o1")],
+    ];
+    let told = [
+        "orders.o1.n 1",
+        r#"orders.o1.lines [{"sku":"tea"},{"sku":[[2]]}]"#,
+        "/",
+        r#"orders.o1.lines [{"sku":"milk"},{"sku":[[2]]}]"#,
+        "/",
+        r#"orders.o1.lines [{"sku":[[2]]},{"sku":"milk"}]"#,
+        "/",
+        "orders.o1.n 2",
+        "/",
+        r#"orders.o1.lines [{"sku":"milk"}]"#,
+        "/",
+        "orders.o1.n -",
+        "orders.o1.lines -",
+        "/",
+    ];
+    assert_eq!(records("orders.**", changes), told);
+}
+
+#[test]
+fn a_list_that_is_too_large_for_a_record_is_told_of_by_its_values() {
+    let long = "x".repeat(300_000);
+    let changes = vec![
+        vec![document("log", r#"[{"a":1},{"b":2}]"#)],
+        vec![set("log.#1.b", long.as_str())],
+        vec![set("log.#0.a", 3)],
+        vec![set("log.#1.b", 4)],
+    ];
+    let told = records("**", changes).into_iter().map(|line| {
+        // The labels of items are opaque.
+        match line.splitn(3, '.').collect::<Vec<_>>()[..] {
+            [list, _, rest] => format!("{list}.ITEM.{}", rest.replace(&long, "LONG")),
+            _ => line.clone(),
+        }
+    });
+    let expected = [
+        r#"log [{"a":1},{"b":2}]"#,
+        "/",
+        "log -",
+        "log.ITEM.a 1",
+        r#"log.ITEM.b "LONG""#,
+        "/",
+        "log.ITEM.a 3",
+        "/",
+        "log.ITEM.a -",
+        "log.ITEM.b -",
+        r#"log [{"a":3},{"b":4}]"#,
+        "/",
+    ];
+    assert_eq!(told.collect::<Vec<_>>(), expected);
 }
