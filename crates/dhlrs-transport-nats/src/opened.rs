@@ -10,7 +10,7 @@ use dhlrs_transport::{Keeps, Place, Position, TransportError, TransportErrorKind
 
 use crate::error::{lacks_right, refused, request_failed};
 use crate::session::{Options, Session};
-use crate::stream::{Misfits, Names, has_subjects, settings};
+use crate::stream::{Misfits, Names, has_subjects, settings, without_default_limits};
 
 use TransportErrorKind::{BadOptions, Unsupported};
 
@@ -51,6 +51,8 @@ impl Opened {
                 ),
             ));
         }
+        let updated = make_history(url, options, info).await?;
+        let info = updated.as_ref().unwrap_or(info);
         let Misfits { mut drops, weak } = Misfits::new(names, keeps.retention_at(url), info);
         if keeps == Keeps::Replicas
             && let Some(first) = drops.first()
@@ -161,6 +163,23 @@ async fn stream(
         CreateStreamErrorKind::JetStream(err) => Err(refused(url, err)),
         _ => Err(request_failed(url, session, err)),
     }
+}
+
+/// With `?history`, removes the limits of a stream that a node without the option has created. `None`: the stream is unchanged.
+async fn make_history(
+    url: &TransportUrl,
+    options: &Options,
+    info: &Info,
+) -> Result<Option<Info>, TransportError> {
+    let Some(config) = without_default_limits(&info.config).filter(|_| url.history()) else {
+        return Ok(None);
+    };
+    // A connection remembers a missing permission, and would blame it for later failures.
+    let session = Session::connect(url, options).await?;
+    Ok(tokio::select! {
+        updated = session.context.update_stream(config) => updated.ok(),
+        () = session.refused() => None,
+    })
 }
 
 fn is_clustered(session: &Session) -> bool {

@@ -8,6 +8,8 @@ use dhlrs_transport::{Keeps, TransportError, TransportErrorKind, TransportUrl};
 /// The number of records per key that a new publication retains. This is the maximum for a key-value bucket.
 const HISTORY: i64 = 64;
 const COMMANDS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
+/// The description of a stream whose limits are a node's defaults, and nobody's choice.
+const DEFAULT_LIMITS: &str = "dhlrs: default limits, which ?history removes";
 const BUCKET: &str = "$KV.";
 /// The maximum length of a topic name in bytes, so that the longest subject fits into a line of the protocol.
 const NAME_BYTES_MAX: usize = 200;
@@ -64,9 +66,24 @@ pub(crate) fn settings(names: &Names, keeps: Keeps) -> Config {
         Keeps::Publication => config.max_messages_per_subject = HISTORY,
         Keeps::Commands => config.max_age = COMMANDS_KEPT,
         // Keep all records. This is also the default for purposes added in the future.
-        _ => {}
+        _ => return config,
     }
+    config.description = Some(DEFAULT_LIMITS.to_owned());
     config
+}
+
+/// Returns the settings of a stream without the limits that a node gave it by default. `None`: the stream has no such
+/// limits, or an administrator has changed them.
+pub(crate) fn without_default_limits(config: &Config) -> Option<Config> {
+    let limits = (config.max_messages_per_subject, config.max_age);
+    let is_default = config.description.as_deref() == Some(DEFAULT_LIMITS)
+        && [(HISTORY, Duration::ZERO), (-1, COMMANDS_KEPT)].contains(&limits);
+    is_default.then(|| Config {
+        description: None,
+        max_messages_per_subject: -1,
+        max_age: Duration::ZERO,
+        ..config.clone()
+    })
 }
 
 /// The reasons why an existing topic is unsuitable for its intended use, one sentence each.

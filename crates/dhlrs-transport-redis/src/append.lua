@@ -1,5 +1,5 @@
 -- Appends records to the stream KEYS[1], and notes the newest body of each key in the hash KEYS[2].
--- ARGV: the length to keep, or ''; the number of records; for each record the number of its fields' texts, the place of
+-- ARGV: the length to keep unless the stream is marked as a history, or ''; the number of records; for each record the number of its fields' texts, the place of
 -- the key among them or 0, '1' if it has a body, how many texts differ from the record before, and each of these behind its
 -- place; and the id at which the stream must end, or ''.
 -- Returns the id at which the stream ends, behind 0 if nothing was stored, 2 if the stream had no hash before, else 1.
@@ -29,7 +29,13 @@ for _ = 1, tonumber(ARGV[2]) do
   id = redis.call('XADD', KEYS[1], '*', unpack(texts, 1, count))
   if key > 0 then newest[texts[key]] = has_body and texts[count] end
 end
-if ARGV[1] ~= '' then redis.call('XTRIM', KEYS[1], 'MAXLEN', '~', ARGV[1]) end
+local function is_history()
+  for _, group in ipairs(redis.call('XINFO', 'GROUPS', KEYS[1])) do
+    if group[2] == 'dhlrs-history' then return true end
+  end
+  return false
+end
+if ARGV[1] ~= '' and not is_history() then redis.call('XTRIM', KEYS[1], 'MAXLEN', '~', ARGV[1]) end
 -- One command for all keys: each costs as much as a record.
 local set, removed = {}, {}
 for key, body in pairs(newest) do

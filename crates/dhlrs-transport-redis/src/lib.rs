@@ -35,6 +35,7 @@ mod entry;
 mod error;
 mod mailbox;
 mod reader;
+mod retention;
 mod server;
 mod session;
 mod topic;

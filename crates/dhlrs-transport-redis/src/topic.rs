@@ -13,7 +13,7 @@ use dhlrs_transport::{
 use crate::entry::{Id, array, bytes, entries, text};
 use crate::error::lost;
 use crate::session::{Options, Session};
-use crate::{append, reader, server};
+use crate::{append, reader, retention, server};
 
 use TransportErrorKind::{BadUrl, Malformed};
 
@@ -21,10 +21,14 @@ use TransportErrorKind::{BadUrl, Malformed};
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// The approximate number of records that a publication retains, in addition to the newest body of each key.
 const PUBLISHED_RECORDS: u64 = 1_000_000;
+/// No trimmed publication has more records, so a longer one is a history that an earlier release has left unmarked.
+const TRIMMED_RECORDS_MAX: i64 = 1_010_000;
 
 pub(crate) struct RedisTopic {
     names: Arc<Names>,
     keeps: Keeps,
+    /// Whether this connection has asked for a history. Another one may mark the stream at any time.
+    is_history: bool,
     session: Arc<Session>,
     warnings: Vec<String>,
 }
@@ -59,14 +63,16 @@ impl RedisTopic {
         let names = Names::new(url)?;
         let (session, info) = server::primary(url, options).await?;
         let mut warnings = server::check(url, &info, keeps)?;
-        if url.history() && has_dropped_entries(&session, &names).await? {
-            let warning = "the topic has dropped entries, so its history is incomplete; add ?history to the topic's URL \
-                at each node that publishes or consumes it";
-            warnings.push(warning.to_owned());
+        let stream = stream_info(&session, &names).await?.unwrap_or_default();
+        let is_long = matches!(stream.get("length"), Some(redis::Value::Int(length)) if *length > TRIMMED_RECORDS_MAX);
+        let is_history = url.history() || keeps == Keeps::Publication && is_long;
+        if is_history {
+            warnings.extend(retention::mark_history(&session, &names).await?);
         }
         Ok(Self {
             names: Arc::new(names),
             keeps,
+            is_history,
             session: Arc::new(session),
             warnings,
         })
@@ -77,6 +83,18 @@ impl RedisTopic {
             return Err(lost(&self.session.url));
         }
         Ok(&self.session)
+    }
+
+    /// Returns whether a consumer may delete the records before the entry `id`. A history keeps them. A publication has
+    /// other readers, and its publisher trims it.
+    async fn may_drop_commands(&self, id: &str) -> Result<bool, TransportError> {
+        let (session, names) = (self.session()?, &self.names);
+        let Some((_, record)) = range(session, names, (id, "+"), 1).await?.pop() else {
+            return Ok(false);
+        };
+        let is_published = record.header("source").is_some()
+            && session.ask(redis::cmd("EXISTS").arg(&names.latest)).await? != redis::Value::Int(0);
+        Ok(!(self.is_history || is_published || retention::is_history(session, names).await?))
     }
 
     fn id(&self, position: &Position) -> Result<Id, TransportError> {
@@ -105,15 +123,6 @@ pub(crate) async fn end(session: &Session, names: &Names) -> Result<Id, Transpor
     let id = info.remove("last-generated-id").and_then(bytes);
     id.and_then(|id| Id::parse(&text(id)))
         .ok_or_else(|| session.malformed("XINFO"))
-}
-
-/// Returns whether entries have been trimmed from the stream. A stream has no retention settings, so only its counters
-/// reveal trimming. Servers before Redis 7 lack these counters.
-async fn has_dropped_entries(session: &Session, names: &Names) -> Result<bool, TransportError> {
-    let info = stream_info(session, names).await?.unwrap_or_default();
-    Ok(info
-        .get("entries-added")
-        .is_some_and(|added| Some(added) != info.get("length")))
 }
 
 /// Returns the fields of `XINFO STREAM`. `None`: there is no stream.
@@ -173,8 +182,8 @@ impl Topic for RedisTopic {
                 None => Ok(end.position()),
             };
         }
-        let retention = self.keeps.retention_at(&session.url);
-        let kept = (retention == Keeps::Publication).then_some(PUBLISHED_RECORDS);
+        let is_trimmed = self.keeps == Keeps::Publication && !self.is_history;
+        let kept = is_trimmed.then_some(PUBLISHED_RECORDS);
         append::append(session, &self.names, &records, last, kept).await
     }
 
@@ -193,6 +202,9 @@ impl Topic for RedisTopic {
 
     async fn trim(&self, before: &Position) -> Result<(), TransportError> {
         let before = self.id(before)?.to_string();
+        if self.keeps == Keeps::Commands && !self.may_drop_commands(&before).await? {
+            return Ok(());
+        }
         let mut command = redis::cmd("XTRIM");
         command.arg(&self.names.stream).arg("MINID").arg("=");
         self.session()?.ask(command.arg(before)).await?;

@@ -81,7 +81,8 @@ pub trait Topic: Send + Sync {
     /// `Closed`, `Unavailable` or `Denied`.
     async fn latest(&self) -> Result<Box<dyn Records>, TransportError>;
 
-    /// Deletes the records before `before`. The record at that position stays.
+    /// Deletes the records before `before`. The record at that position stays. A topic that was opened for
+    /// [`Commands`](Keeps::Commands) may keep all records, if it is a history or a publication.
     ///
     /// # Errors
     ///

@@ -196,7 +196,7 @@ impl<'a> Session<'a> {
     /// Redis keeps a stream for ever, so executed records are trimmed periodically.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
-        if !is_due || !self.is_redis() || self.task.url.history() {
+        if !is_due || !self.is_redis() {
             return Ok(());
         }
         self.trimmed_at = Instant::now();

@@ -287,7 +287,7 @@ async fn the_credentials_name_a_domain() {
 }
 
 #[tokio::test]
-async fn a_history_has_no_limits_or_is_warned_of_them() {
+async fn a_history_removes_default_limits_and_is_warned_of_chosen_ones() {
     let Some((server, jetstream)) = start().await else {
         return;
     };
@@ -304,17 +304,22 @@ async fn a_history_has_no_limits_or_is_warned_of_them() {
                 .warnings()
                 .concat()
         };
-        assert_eq!(warnings("new?history").await, "");
-        let stream = jetstream
-            .get_stream(format!("{keeps:?}-new"))
-            .await
-            .unwrap();
-        let config = &stream.cached_info().config;
-        assert_eq!(
-            (config.max_messages_per_subject, config.max_age),
-            (-1, Duration::ZERO)
-        );
-        assert_eq!(warnings("old").await, "");
-        assert!(warnings("old?history").await.contains(remedy));
+        let config = async |name: &str| {
+            let stream = jetstream.get_stream(format!("{keeps:?}-{name}")).await;
+            stream.unwrap().cached_info().config.clone()
+        };
+        for name in ["new?history", "new", "old", "old?history", "old"] {
+            assert_eq!(warnings(name).await, "", "{name}");
+        }
+        for name in ["new", "old"] {
+            let config = config(name).await;
+            let limits = (config.max_messages_per_subject, config.max_age);
+            assert_eq!(limits, (-1, Duration::ZERO), "{name}");
+        }
+        assert_eq!(warnings("chosen").await, "");
+        let mut chosen = config("chosen").await;
+        (chosen.max_messages_per_subject, chosen.max_age) = (9, Duration::from_hours(9));
+        jetstream.update_stream(chosen).await.unwrap();
+        assert!(warnings("chosen?history").await.contains(remedy));
     }
 }

@@ -67,6 +67,14 @@ async fn the_rights_in_the_manual_are_enough() {
     let user = with(&url, &[("user", "dhlrs"), ("password", "PASSWORD")]);
     let topic = user.topic(&url, Keeps::Publication).await.unwrap();
     uses_all_rights(&*topic).await;
+    let history = server::url("redis", &server, "shop?history");
+    let warnings = user
+        .topic(&history, Keeps::Commands)
+        .await
+        .unwrap()
+        .warnings()
+        .concat();
+    assert!(!warnings.contains("cannot mark"), "{warnings}");
     let other = server::url("redis", &server, "other");
     let other_user = with(&other, &[("user", "dhlrs"), ("password", "PASSWORD")]);
     fails(

@@ -1,8 +1,9 @@
 //! Interoperability with other programs that read and write topics.
 
 use bytes::Bytes;
-use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Transport, TransportErrorKind};
+use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Topic, Transport, TransportErrorKind};
 use dhlrs_transport_redis::RedisTransport;
+use dhlrs_transport_testkit::ServerProcess;
 
 use crate::server;
 
@@ -110,40 +111,103 @@ async fn an_entry_that_arrives_while_an_emptied_stream_is_read_is_not_skipped() 
     assert_eq!(position, second.unwrap());
 }
 
+async fn open(server: &ServerProcess, name: &str, keeps: Keeps) -> Box<dyn Topic> {
+    let url = server::url("redis", server, name);
+    RedisTransport::new().topic(&url, keeps).await.unwrap()
+}
+
+async fn ask<T: redis::FromRedisValue>(server: &ServerProcess, words: &[&str]) -> T {
+    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
+    let mut client = client.get_multiplexed_async_connection().await.unwrap();
+    let mut command = redis::cmd(words[0]);
+    command
+        .arg(&words[1..])
+        .query_async(&mut client)
+        .await
+        .unwrap()
+}
+
+fn published() -> Vec<Record> {
+    vec![Record {
+        key: Some("wind".to_owned()),
+        headers: vec![("source".into(), "hill/main/main".into())],
+        body: Some(Bytes::from_static(b"7")),
+    }]
+}
+
 #[tokio::test]
-async fn a_history_is_not_trimmed_and_is_warned_of_a_client_that_trims() {
+async fn a_publisher_without_the_option_does_not_trim_a_history() {
     let Some(server) = server::with(&[]) else {
         return;
     };
-    let open = async |name| {
-        let url = server::url("redis", &server, name);
-        RedisTransport::new()
-            .topic(&url, Keeps::Publication)
-            .await
-            .unwrap()
-    };
-    let record = Record {
-        key: Some("wind".to_owned()),
-        headers: Vec::new(),
-        body: Some(Bytes::from_static(b"7")),
-    };
-    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
-    let mut client = client.get_multiplexed_async_connection().await.unwrap();
-    for (name, trims) in [("mast?history", false), ("mast", true)] {
-        open(name)
-            .await
-            .append(vec![record.clone()], None)
-            .await
-            .unwrap();
-        let used: String = redis::cmd("INFO")
-            .arg("commandstats")
-            .query_async(&mut client)
-            .await
-            .unwrap();
+    for (name, other, trims) in [("mast", "mast?history", false), ("vane", "vane", true)] {
+        let publisher = open(&server, name, Keeps::Publication).await;
+        for _ in 0..2 {
+            assert_eq!(
+                open(&server, other, Keeps::Commands).await.warnings(),
+                [""; 0]
+            );
+        }
+        publisher.append(published(), None).await.unwrap();
+        let used: String = ask(&server, &["INFO", "commandstats"]).await;
         assert_eq!(used.contains("xtrim"), trims, "{name}");
     }
-    let topic = open("mast?history").await;
-    assert_eq!(topic.warnings(), [""; 0]);
-    topic.trim(&topic.newest().await.unwrap()).await.unwrap();
-    assert!(open("mast?history").await.warnings()[0].contains("has dropped entries"));
+}
+
+#[tokio::test]
+async fn a_consumer_trims_only_commands_that_are_no_history() {
+    let Some(server) = server::with(&[]) else {
+        return;
+    };
+    for (name, kept) in [("commands", 1), ("history", 3), ("published", 3)] {
+        let consumer = open(&server, name, Keeps::Commands).await;
+        let publisher = open(&server, name, Keeps::Publication).await;
+        for _ in 0..3 {
+            if name == "published" {
+                publisher.append(published(), None).await.unwrap();
+            } else {
+                let _: String = ask(
+                    &server,
+                    &["XADD", name, "*", "subject", "wind", "data", "7"],
+                )
+                .await;
+            }
+        }
+        open(&server, "history?history", Keeps::Commands).await;
+        consumer
+            .trim(&consumer.newest().await.unwrap())
+            .await
+            .unwrap();
+        assert_eq!(ask::<u64>(&server, &["XLEN", name]).await, kept, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn an_unmarked_publication_beyond_the_limit_is_a_history() {
+    let Some(server) = server::with(&["--appendonly", "no"]) else {
+        return;
+    };
+    let fill = "for _ = 1, 1020000 do redis.call('XADD', KEYS[1], '*', 'data', '7') end";
+    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
+    let mut command = redis::cmd("EVAL");
+    command
+        .arg(&[fill, "1", "mast"])
+        .exec(&mut client.get_connection().unwrap())
+        .unwrap();
+    let publisher = open(&server, "mast", Keeps::Publication).await;
+    publisher.append(published(), None).await.unwrap();
+    assert_eq!(ask::<u64>(&server, &["XLEN", "mast"]).await, 1_020_001);
+}
+
+#[tokio::test]
+async fn a_history_that_cannot_be_marked_works_with_a_warning() {
+    let Some(server) = server::with(&[]) else {
+        return;
+    };
+    let () = ask(&server, &["ACL", "SETUSER", "default", "-xgroup"]).await;
+    let publisher = open(&server, "mast?history", Keeps::Publication).await;
+    assert!(publisher.warnings()[0].contains("allow `+xgroup|create`"));
+    publisher.append(published(), None).await.unwrap();
+    let used: String = ask(&server, &["INFO", "commandstats"]).await;
+    assert!(!used.contains("xtrim"));
 }
