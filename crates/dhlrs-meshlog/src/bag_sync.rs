@@ -40,6 +40,8 @@ pub(crate) struct Showing {
     /// The labels of changed bag nodes. Each entry stands for all slots at and below that node.
     changed: BTreeSet<Slot>,
     unmarked: Unmarked,
+    /// Whether the bridge is examining writes that it has not seen when they happened.
+    is_catching_up: bool,
 }
 
 /// The fields whose value has been turned into an event, but whose attribute does not hold that event's id yet. Each
@@ -51,6 +53,22 @@ type Unmarked = BTreeMap<Slot, (Option<Id>, Id)>;
 enum Stop {
     Store(Error),
     Log(BridgeError),
+}
+
+/// The difference between a bag node and the log.
+enum Finding {
+    Outdated(Mend),
+    /// A user has written a field.
+    Written(FieldWrite),
+}
+
+/// A write of a field that has no event yet.
+struct FieldWrite {
+    payload: String,
+    /// The event that the field's attribute names.
+    named: Option<Id>,
+    /// The event whose value the write has replaced.
+    seen: Option<Id>,
 }
 
 /// A write that updates a bag node to reflect an event.
@@ -73,6 +91,7 @@ impl Showing {
             watch: None,
             changed: BTreeSet::new(),
             unmarked: Unmarked::new(),
+            is_catching_up: true,
         };
         showing.watch_anew().await?;
         Ok(showing)
@@ -107,6 +126,7 @@ impl Showing {
     async fn watch_anew(&mut self) -> Result<(), Error> {
         self.watch = Some(self.store.watch(&self.base).timeout(self.timeout).await?);
         self.changed = [Slot::new()].into();
+        self.is_catching_up = true;
         Ok(())
     }
 
@@ -114,6 +134,7 @@ impl Showing {
     async fn wait(&mut self, shared: &Shared) {
         while let Some(watch) = &mut self.watch {
             let has_work = !(self.changed.is_empty() && shared.log().touched.is_empty());
+            self.is_catching_up &= has_work;
             let event = match has_work {
                 true => watch.next().now_or_never(),
                 false => tokio::select! {
@@ -130,7 +151,10 @@ impl Showing {
                         }
                     }
                 }
-                Some(Some(WatchEvent::Lagged { .. })) => self.changed = [Slot::new()].into(),
+                Some(Some(WatchEvent::Lagged { .. })) => {
+                    self.changed = [Slot::new()].into();
+                    self.is_catching_up = true;
+                }
                 Some(Some(WatchEvent::Ended(_)) | None) => self.watch = None,
             }
             if self.changed.len() >= BATCH_NODES_MAX {
@@ -166,15 +190,35 @@ impl Showing {
         });
         let readings: Result<Vec<_>, _> = join_all(reads).await.into_iter().collect();
         let readings = readings.map_err(Stop::Store)?;
-        let mut writes = Vec::new();
+        let (mut writes, mut written) = (Vec::new(), Vec::new());
+        for ((path, slot), reading) in slots.iter().zip(&readings) {
+            let reading = reading.as_ref();
+            let finding = examine(&mut shared.log(), &mut self.unmarked, slot, reading);
+            match finding.map_err(Stop::Log)? {
+                Some(Finding::Outdated(mend)) => writes.push((path, reading, mend)),
+                Some(Finding::Written(write)) => {
+                    let wall_ms = self.written_ms(path).await.map_err(Stop::Store)?;
+                    written.push((path, slot, reading, write, wall_ms));
+                }
+                None => {}
+            }
+        }
         {
             let mut log = shared.log();
-            for ((path, slot), reading) in slots.iter().zip(&readings) {
-                let mend = examine(&mut log, &mut self.unmarked, slot, reading.as_ref());
-                writes.extend(
-                    mend.map_err(Stop::Log)?
-                        .map(|mend| (path, reading.as_ref(), mend)),
-                );
+            let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+            let now_ms = u64::try_from(now_ms).unwrap_or(u64::MAX);
+            for (path, slot, reading, write, wall_ms) in written {
+                let times_ms = (wall_ms.unwrap_or(now_ms).min(now_ms), now_ms);
+                let Some(id) = log.set_field(slot, &write.payload, write.seen, times_ms) else {
+                    warn!(
+                        "the field {:?} is not sent: its event is over a limit",
+                        path.as_str()
+                    );
+                    continue;
+                };
+                // If the event has lost, the next round shows the winner.
+                self.unmarked.insert(slot.clone(), (write.named, id));
+                writes.push((path, reading, Mend { id, value: None }));
             }
             log.sync().map_err(Stop::Log)?;
         }
@@ -183,6 +227,28 @@ impl Showing {
             .map(|(path, reading, mend)| self.write(path, reading, mend));
         let written: Result<(), _> = join_all(writes).await.into_iter().collect();
         written.map_err(Stop::Store)
+    }
+
+    /// Returns the time at which a field was last written, in ms since 1970. `None`: just now, or the store does not know.
+    async fn written_ms(&self, path: &Path<'static>) -> Result<Option<u64>, Error> {
+        let events = self.store.history(path).siblings().limit(1);
+        let found = match events.timeout(self.timeout).await {
+            Ok(events) => Ok(events.first().map(|event| event.stamp.wall_ms())),
+            // The store is not replicated. It replays its log for this read, so a write that was just seen does without.
+            Err(error) if self.is_catching_up && !is_transient(&error) => {
+                let changes = self.store.change_log(path).limit(1);
+                let log = changes.timeout(self.timeout).await;
+                log.map(|log| log.changes.first().map(|change| change.wall_ms))
+            }
+            Err(error) => Err(error),
+        };
+        found.or_else(|error| {
+            if is_transient(&error) {
+                Err(error)
+            } else {
+                Ok(None)
+            }
+        })
     }
 
     /// Writes, unless the bag node has changed since it was read. The watch then reports that change.
@@ -206,16 +272,8 @@ impl Showing {
             return Ok(());
         };
         match error.refusal() {
-            Some(RefusalKind::PreconditionFailed) => {}
-            None
-            | Some(
-                RefusalKind::NoRoute
-                | RefusalKind::NoStore
-                | RefusalKind::Timeout
-                | RefusalKind::Unavailable
-                | RefusalKind::Overloaded
-                | RefusalKind::UnknownSession,
-            ) => return Err(error),
+            _ if is_transient(&error) => return Err(error),
+            None | Some(RefusalKind::PreconditionFailed) => {}
             // The path contains labels chosen by untrusted peers.
             Some(kind) => warn!(
                 "the store refuses event {} at {:?} as {}: {:?}",
@@ -276,13 +334,22 @@ impl Showing {
     }
 }
 
-/// Reconciles a bag node with the winning event of its slot. If a user has changed a field, this appends an event.
+/// Whether a retry of the failed request may succeed.
+fn is_transient(error: &Error) -> bool {
+    use RefusalKind::{NoRoute, NoStore, Overloaded, Timeout, Unavailable, UnknownSession};
+    matches!(
+        error.refusal(),
+        None | Some(NoRoute | NoStore | Timeout | Unavailable | Overloaded | UnknownSession)
+    )
+}
+
+/// Compares a bag node with the winning event of its slot.
 fn examine(
     log: &mut Log,
     unmarked: &mut Unmarked,
     slot: &Slot,
     reading: Option<&Reading>,
-) -> Result<Option<Mend>, BridgeError> {
+) -> Result<Option<Finding>, BridgeError> {
     let named = reading.and_then(|own| Id::parse(own.attributes().get(ATTRIBUTE)?.as_text()?));
     if named.is_some_and(|id| !log.has(id)) {
         // Another bridge wrote this bag node, or the directory is new. The event will come from the mesh.
@@ -292,16 +359,16 @@ fn examine(
         unmarked.remove(slot);
     }
     let (present, field) = (reading.and_then(Reading::value), slots::field(slot));
+    let seen = unmarked.get(slot).map(|(_, own)| *own).or(named);
     if let Some(id) = log.winner(slot) {
         let value = log.value(id, slot)?;
         if present == value.as_ref() {
-            return Ok((named != Some(id)).then_some(Mend { id, value: None }));
+            return Ok((named != Some(id)).then_some(Finding::Outdated(Mend { id, value: None })));
         }
-        let shown = unmarked.get(slot).map(|(_, own)| *own).or(named);
-        let shown = shown.map(|id| log.value(id, slot)).transpose()?.flatten();
+        let shown = seen.map(|id| log.value(id, slot)).transpose()?.flatten();
         let is_unchanged = shown.is_some() && shown.as_ref() == present;
         if reading.is_none() || field.is_none() || is_unchanged {
-            return Ok(Some(Mend { id, value }));
+            return Ok(Some(Finding::Outdated(Mend { id, value })));
         }
     }
     let (Some((record, field)), Some(_)) = (field, reading) else {
@@ -316,11 +383,9 @@ fn examine(
     };
     let (name, record_id) = (spelled_text(field), spelled_text(record));
     let payload = format!(r#"{{"field":{name},"record_id":{record_id},"value":{value}}}"#);
-    let wall_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
-    let id = log.set_field(slot, &payload, u64::try_from(wall_ms).unwrap_or(u64::MAX));
-    unmarked.extend(id.map(|id| (slot.clone(), (named, id))));
-    if id.is_none() {
-        warn!("field {field:?} of record {record:?} is not sent: its event is over a limit");
-    }
-    Ok(id.map(|id| Mend { id, value: None }))
+    Ok(Some(Finding::Written(FieldWrite {
+        payload,
+        named,
+        seen,
+    })))
 }

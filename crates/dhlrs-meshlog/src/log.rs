@@ -191,10 +191,20 @@ impl Log {
         }
     }
 
-    /// Adds a `field.set` to the local feed. The new event wins over all existing events for the slot. Call
-    /// [`sync`](Self::sync) before anything else reads the log. Returns `None` if a limit would be exceeded.
-    pub(crate) fn set_field(&mut self, slot: &Slot, payload: &str, wall_ms: u64) -> Option<Id> {
-        let stamp = match self.winners.get(slot).map(|winner| winner.stamp) {
+    /// Adds a `field.set` to the local feed, for a write at `wall_ms` that replaced the value of the event `seen`. The new event
+    /// wins over `seen`, and over an event whose clock is ahead of `now_ms`. Otherwise the later time wins.
+    ///
+    /// Call [`sync`](Self::sync) before anything else reads the log. Returns `None` if a limit would be exceeded.
+    pub(crate) fn set_field(
+        &mut self,
+        slot: &Slot,
+        payload: &str,
+        seen: Option<Id>,
+        (wall_ms, now_ms): (u64, u64),
+    ) -> Option<Id> {
+        let winner = self.winners.get(slot);
+        let replaced = winner.filter(|winner| Some(winner.id) == seen || winner.stamp.0 >= now_ms);
+        let stamp = match replaced.map(|winner| winner.stamp) {
             Some((later_ms, u64::MAX)) if later_ms >= wall_ms => (later_ms.checked_add(1)?, 0),
             Some((later_ms, counter)) if later_ms >= wall_ms => (later_ms, counter + 1),
             _ => (wall_ms, 0),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_meshlog::Bridge;
-use dhlrs_node::{Node, StoreHandle, StoreOptions};
+use dhlrs_node::{Node, NodeBuilder, StoreHandle, StoreOptions};
 use dhlrs_transport_reticulum::{Mesh, MeshIdentity, MeshLink, MeshService, Radio};
 use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256};
@@ -31,11 +31,12 @@ pub(crate) async fn play(scene: impl AsyncFnOnce(Scene)) {
 impl Scene {
     pub(crate) async fn new(radio: &Radio) -> Self {
         let node = Node::builder("base/main".parse().unwrap());
-        let node = node
-            .store(StoreOptions::replicated("field"))
-            .start()
-            .await
-            .unwrap();
+        Self::of(radio, node.store(StoreOptions::replicated("field"))).await
+    }
+
+    /// The node must have the store `field`.
+    pub(crate) async fn of(radio: &Radio, node: NodeBuilder) -> Self {
+        let node = node.start().await.unwrap();
         Self {
             mesh: radio.station().into(),
             store: node.store("field").await.unwrap(),

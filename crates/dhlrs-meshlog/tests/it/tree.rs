@@ -1,9 +1,14 @@
 //! Events as bag nodes, and fields as events.
 
+use std::time::UNIX_EPOCH;
+
 use dhlrs_bag::Value;
+use dhlrs_node::{Node, StoreOptions};
+use dhlrs_process_testkit::until_async;
+use dhlrs_transport_reticulum::Radio;
 use serde_json::json;
 
-use crate::peer::{Author, play, settle};
+use crate::peer::{Author, Scene, play, settle};
 
 const DEPTH: &str = "mesh.records.r.fields.depth";
 
@@ -240,4 +245,63 @@ async fn a_field_of_which_32_would_not_fit_a_message_stays_in_the_store() {
         }
     })
     .await;
+}
+
+/// Returns a time in ms since 1970 that lies strictly between the moments before and after the call.
+fn time_between() -> u64 {
+    let now_ms = || u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
+    let between_ms = now_ms() + 1;
+    while now_ms() <= between_ms {
+        std::thread::yield_now();
+    }
+    between_ms
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_while_the_bridge_was_stopped_wins_only_over_earlier_events() {
+    play(async |mut scene| {
+        let mut written_ms = Vec::new();
+        for field in ["ph", "depth", "flow"] {
+            let path = format!("mesh.records.r.fields.{field}");
+            scene.store.set(&path, "store").await.unwrap();
+            written_ms.push(scene.store.history(&path).await.unwrap()[0].stamp.wall_ms());
+        }
+        let mut team = Author::new("team");
+        let earlier = team.set(written_ms[0] - 1, "ph", "mesh");
+        let known = team.set(written_ms[1] + 1, "depth", "mesh");
+        let arriving = team.set(written_ms[2] + 1, "flow", "mesh");
+        // The store follows the paused clock, and the bridge the real one.
+        while time_between() <= written_ms[2] + 1 {}
+        std::fs::write(scene.file(), format!("{earlier}\n{known}\n")).unwrap();
+        scene.start().await;
+        scene.send(&[arriving]).await;
+        for (field, winner) in [("ph", "store"), ("depth", "mesh"), ("flow", "mesh")] {
+            let shown = scene.shown(&format!("records.r.fields.{field}")).await;
+            assert_eq!(shown, Some(winner.into()), "{field}");
+        }
+        assert_eq!(scene.stored().len(), 6);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_log_of_an_owned_store_dates_a_write_that_the_bridge_has_missed() {
+    let ((radio, air), data) = (Radio::builder().build(), tempfile::tempdir().unwrap());
+    let node = Node::builder("base/main".parse().unwrap()).data_dir(data.path());
+    let scene = Scene::of(&radio, node.store(StoreOptions::owned("field"))).await;
+    let before_ms = time_between();
+    scene.store.set(DEPTH, 1).await.unwrap();
+    let after_ms = time_between();
+    air.carry(async {
+        let bridge = tokio::spawn(scene.open().await.unwrap().run());
+        until_async("the event", || async {
+            let field = scene.store.get(DEPTH).await.unwrap().unwrap();
+            field.attributes().get("meshlog").is_some()
+        })
+        .await;
+        bridge.abort();
+    })
+    .await;
+    let wall_ms = scene.stored()[0]["h"][0].as_u64().unwrap();
+    assert!((before_ms..after_ms).contains(&wall_ms), "{wall_ms}");
 }
