@@ -1,6 +1,6 @@
 //! The answers to a mirror's poll for changes.
 
-use dhlrs_bag::{Attributes, Label, Value};
+use dhlrs_bag::{Attributes, Label, Position, Value};
 use dhlrs_codec::bounded_vec;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
@@ -59,6 +59,8 @@ pub enum ChangedRow {
         path: Path<'static>,
         /// Whether rows for all descendants follow. If not, the descendants are unchanged.
         is_whole: bool,
+        /// The position of the bag node: first, or after the preceding sibling. `None`: its siblings are not mirrored.
+        position: Option<Position>,
         /// The stored value. `None`: the node is a bag.
         value: Option<Value>,
         /// All attributes.
@@ -82,6 +84,13 @@ impl ChangedRow {
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         const OTHER_BYTES: usize = 16;
+        let sibling = match self {
+            Self::Top {
+                position: Some(Position::AfterLabel(label)),
+                ..
+            } => label.as_str(),
+            _ => "",
+        };
         let (name, value, attributes) = match self {
             Self::Missing(path) => return path.as_str().len() + OTHER_BYTES,
             Self::Top {
@@ -98,6 +107,6 @@ impl ChangedRow {
             } => (label.as_str(), value, attributes),
         };
         let value_bytes = value.as_ref().map_or(0, Value::encoded_bytes);
-        name.len() + value_bytes + attributes.encoded_bytes() + OTHER_BYTES
+        name.len() + sibling.len() + value_bytes + attributes.encoded_bytes() + OTHER_BYTES
     }
 }

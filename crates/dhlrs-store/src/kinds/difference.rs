@@ -2,18 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, Snapshot, Value};
+use dhlrs_bag::{
+    Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, NodeId, Position, Snapshot,
+    Value,
+};
 use dhlrs_path::Path;
 use dhlrs_wire::ChangedRow;
 
+use crate::serving::questions::position_of;
 use crate::serving::records::stored_children;
 
-/// Compares rows with a tree, one row at a time. The order of children is ignored.
+/// Compares rows with a tree, one row at a time.
 pub(crate) struct TreeDifference<'a> {
     tree: &'a Snapshot,
     edits: Vec<GuardedEdit>,
     /// The ancestor bags of the next row, outermost first, within a region that is sent in full.
     open: Vec<OpenBag<'a>>,
+    /// The roots of regions that the edits move.
+    moved: BTreeSet<NodeId>,
 }
 
 struct OpenBag<'a> {
@@ -22,6 +28,10 @@ struct OpenBag<'a> {
     present: Option<BagNode<'a>>,
     /// The labels of the bag's children that also appear in the rows.
     kept: BTreeSet<Label>,
+    /// The position of the next row in the bag.
+    next: Position,
+    /// The index after the last child that stays in place. A later row for an earlier child moves that child.
+    settled: u64,
 }
 
 impl<'a> TreeDifference<'a> {
@@ -30,6 +40,7 @@ impl<'a> TreeDifference<'a> {
             tree,
             edits: Vec::new(),
             open: Vec::new(),
+            moved: BTreeSet::new(),
         }
     }
 
@@ -43,12 +54,15 @@ impl<'a> TreeDifference<'a> {
             ChangedRow::Top {
                 path,
                 is_whole,
+                position,
                 value,
                 attributes,
             } => {
                 self.close(0);
                 let present = self.tree.stored_node(&path);
-                self.compare(path, present, is_whole, (value, attributes));
+                let position = position
+                    .filter(|new| present.is_none_or(|node| is_whole && self.moves(&node, new)));
+                self.compare(path, present, is_whole, position, (value, attributes));
             }
             ChangedRow::Below {
                 depth,
@@ -63,8 +77,15 @@ impl<'a> TreeDifference<'a> {
                     .present
                     .as_ref()
                     .and_then(|_| self.tree.stored_node(&path));
+                let position =
+                    std::mem::replace(&mut bag.next, Position::AfterLabel(label.clone()));
                 bag.kept.extend(present.as_ref().map(|_| label));
-                self.compare(path, present, true, (value, attributes));
+                let staying = present
+                    .map(|node| node.index())
+                    .filter(|index| *index >= bag.settled);
+                bag.settled = staying.map_or(bag.settled, |index| index + 1);
+                let position = (staying.is_none() && bag.present.is_some()).then_some(position);
+                self.compare(path, present, true, position, (value, attributes));
             }
         }
         Some(())
@@ -90,19 +111,39 @@ impl<'a> TreeDifference<'a> {
         self.edits
     }
 
+    /// Whether the root of a region must move to reach a position. It also follows a sibling that has moved.
+    fn moves(&mut self, node: &BagNode<'_>, position: &Position) -> bool {
+        let sibling = match position {
+            Position::AfterLabel(label) => node.parent().and_then(|bag| bag.child(label.as_str())),
+            _ => None,
+        };
+        let moves = position_of(node) != *position
+            || sibling.is_some_and(|own| self.moved.contains(&own.id()));
+        self.moved.extend(moves.then(|| node.id()));
+        moves
+    }
+
+    /// `position` is `None` if an existing bag node stays in place, and a new one is appended.
     fn compare(
         &mut self,
         path: Path<'static>,
         present: Option<BagNode<'a>>,
         is_whole: bool,
+        mut position: Option<Position>,
         (value, attributes): (Option<Value>, Attributes),
     ) {
+        if present.is_some() && position.is_some() {
+            let (path, to, position) = (path.clone(), path.clone(), position.take());
+            self.edits.push(Edit::Move { path, to, position }.into());
+        }
         let present = present.filter(|node| node.stored_value() == value.as_ref());
         if is_whole && value.is_none() {
             self.open.push(OpenBag {
                 path: path.clone(),
                 present,
                 kept: BTreeSet::new(),
+                next: Position::First,
+                settled: 0,
             });
         }
         if let Some(node) = present {
@@ -112,7 +153,7 @@ impl<'a> TreeDifference<'a> {
             path,
             content: Some(value.map_or_else(|| Branch::new().into(), Content::Value)),
             attributes: Some(attributes),
-            position: None,
+            position,
             overwrite: true,
         };
         self.edits.push(set.into());

@@ -15,6 +15,7 @@ use dhlrs_path::{Address, Path, StoreAddress};
 use dhlrs_wire::{Intent, Refusal, RefusalKind, Revision};
 
 use crate::durable::freshness::{Standing, UpToDate};
+use crate::durable::lineage::MirroredOrigin;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::record::Record;
 use crate::error::{StoreError, StoreErrorKind};
@@ -102,6 +103,8 @@ pub(crate) struct Mirror {
     mirrored: Option<Mirrored>,
     /// The newest revision of the source that head equals. `None`: the next answer has to be a full copy.
     since: Option<Revision>,
+    /// Whether the copy may be that of 0.1, whose children are in any order, so that the next answer has to be a full copy.
+    lacks_order: bool,
     up_to_date: UpToDate,
     /// The index in `addresses` of the address that is being polled.
     asks: usize,
@@ -147,6 +150,7 @@ impl Mirror {
             options,
             mirrored,
             since: mirrored.map(|own| own.revision),
+            lacks_order: false,
             up_to_date: UpToDate::NEVER,
             asks: 0,
             phase: Phase::Paused(0),
@@ -174,6 +178,7 @@ impl Mirror {
     /// Starts the mirror once its store is open. `configured` is `None` if the mirror was found on disk but is not in
     /// the configuration.
     pub(crate) fn opened(&mut self, state: &mut State, now: Time, configured: Option<&Mirroring>) {
+        let lacks_order = state.head.lineage.mirrored_origin == MirroredOrigin::Unknown;
         if let Some(options) = configured
             .map(Mirroring::options)
             .filter(|new| *new != self.options)
@@ -184,6 +189,7 @@ impl Mirror {
             }
             *self = *self.with_options(options);
         }
+        self.lacks_order = lacks_order && self.mirrored.is_some();
         // The wall clock may have been set back.
         let age_ms = |own: Mirrored| {
             now.wall_ms
@@ -233,6 +239,13 @@ impl Mirror {
         Refusal::new(RefusalKind::Unavailable, message)
     }
 
+    /// Returns the store that the mirror polls. `None`: that store depends on the mirror.
+    pub(crate) fn source(&self) -> Option<&StoreAddress> {
+        self.addresses
+            .get(self.asks)
+            .filter(|_| !self.health.is_in_circle)
+    }
+
     fn original(&self) -> &str {
         self.options.addresses.first().map_or("", String::as_str)
     }
@@ -264,6 +277,7 @@ impl Mirror {
                 state.log(&Record::Mirrored(self.mirrored));
             }
             (self.since, self.up_to_date) = (Some(revision), answer.up_to_date);
+            self.lacks_order = false;
             self.phase = Phase::Storing(state.tickets.number());
         }
         if let Phase::Storing(ticket) = self.phase

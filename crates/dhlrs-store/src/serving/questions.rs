@@ -1,14 +1,14 @@
 //! The store as a source: the long polls (*questions*) of mirrors, and the rows that answer them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::{BagNode, Changes, Snapshot, WalkPosition};
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Position, Snapshot, WalkPosition};
 use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision};
 
 use crate::port::provenance::Upstream;
 use crate::request::{Caller, RequestId};
-use crate::serving::forward::translate::{Region, regions, regions_of};
+use crate::serving::forward::translate::{Region, regions_of};
 
 /// The longest time in ms for which a poll waits for a change.
 pub(crate) const QUESTION_HELD_MS_MAX: u64 = 2_000;
@@ -46,7 +46,9 @@ impl Questions {
         if self.waiting.is_empty() {
             return Vec::new();
         }
-        let regions: Vec<_> = changes.flat_map(|own| regions(&own.list)).collect();
+        let regions: Vec<_> = changes
+            .flat_map(|own| regions_and_sorts(&own.list))
+            .collect();
         let is_touched = |_: &RequestId, question: &mut Question| {
             let is_touched = regions
                 .iter()
@@ -63,6 +65,39 @@ impl Questions {
     }
 }
 
+/// Returns the regions that changes have touched, without overlaps. A sorted bag is a whole region.
+fn regions_and_sorts<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Vec<Region<'a>> {
+    let (sorts, others): (Vec<_>, Vec<_>) = changes
+        .into_iter()
+        .partition(|change| change.kind == ChangeKind::Sort);
+    let mut regions = regions_of(others);
+    if sorts.is_empty() {
+        return regions;
+    }
+    let sorted: BTreeSet<_> = sorts.iter().map(|change| &change.path).collect();
+    regions.retain(|region| !sorted.contains(region.path));
+    regions.extend(sorted.into_iter().map(|path| Region { path, whole: true }));
+    let whole: BTreeSet<_> = regions
+        .iter()
+        .filter(|own| own.whole)
+        .map(|own| own.path.as_str())
+        .collect();
+    regions.retain(|own| {
+        (0..own.path.depth()).all(|depth| !whole.contains(own.path.head(depth).as_str()))
+    });
+    regions
+}
+
+/// Returns the position of a bag node among its stored siblings.
+pub(crate) fn position_of(node: &BagNode<'_>) -> Position {
+    let earlier = (0..i64::try_from(node.index()).unwrap_or(0)).rev();
+    let mut earlier = earlier.filter_map(|index| node.parent()?.child_at(index));
+    let previous = earlier.find(|sibling| !sibling.is_overlay());
+    previous.map_or(Position::First, |sibling| {
+        Position::AfterLabel(sibling.label().clone())
+    })
+}
+
 /// Returns the part of a region that lies at or below `path`. `None`: there is no such part.
 fn within<'a>(region: &Region<'a>, path: &'a Path<'static>) -> Option<Region<'a>> {
     match region.path.starts_with(path) {
@@ -77,8 +112,11 @@ fn within<'a>(region: &Region<'a>, path: &'a Path<'static>) -> Option<Region<'a>
 #[derive(Debug)]
 pub(crate) struct RegionRows {
     tree: Snapshot,
-    /// Each path, and whether all its descendants are part of the answer. A bag comes before the regions in it.
+    /// Each path, and whether all its descendants are part of the answer. A bag comes before the regions in it,
+    /// and siblings come in their order.
     regions: VecDeque<(Path<'static>, bool)>,
+    /// The depth of the mirrored bag node.
+    top_depth: usize,
     /// The position within the first region. `None`: the region's top node has not been sent yet.
     position: Option<WalkPosition>,
 }
@@ -87,6 +125,7 @@ impl RegionRows {
     pub(crate) fn full(tree: Snapshot, path: Path<'static>) -> Self {
         Self {
             tree,
+            top_depth: path.depth(),
             regions: [(path, true)].into(),
             position: None,
         }
@@ -98,11 +137,17 @@ impl RegionRows {
         path: &'a Path<'static>,
         revisions: impl Iterator<Item = &'a Changes>,
     ) -> Self {
-        let regions = regions_of(revisions.flat_map(|own| &own.list));
+        let regions = regions_and_sorts(revisions.flat_map(|own| &own.list));
         let regions = regions.iter().filter_map(|region| within(region, path));
         let mut regions: Vec<_> = regions.map(|own| (own.path.clone(), own.whole)).collect();
-        regions.sort_by_cached_key(|(path, _)| path.depth());
+        regions.sort_by_cached_key(|(path, _)| {
+            (
+                path.depth(),
+                tree.stored_node(path).map(|node| node.index()),
+            )
+        });
         Self {
+            top_depth: path.depth(),
             tree,
             regions: regions.into(),
             position: None,
@@ -124,7 +169,8 @@ impl RegionRows {
         };
         'regions: while let Some((path, is_whole)) = self.regions.front() {
             let node = self.tree.stored_node(path);
-            if self.position.is_none() && !takes(top(path, *is_whole, node.as_ref())) {
+            let is_placed = path.depth() > self.top_depth;
+            if self.position.is_none() && !takes(top(path, *is_whole, is_placed, node.as_ref())) {
                 break;
             }
             if let Some(node) = node.filter(|_| *is_whole) {
@@ -147,12 +193,18 @@ impl RegionRows {
     }
 }
 
-fn top(path: &Path<'static>, is_whole: bool, node: Option<&BagNode<'_>>) -> ChangedRow {
+fn top(
+    path: &Path<'static>,
+    is_whole: bool,
+    is_placed: bool,
+    node: Option<&BagNode<'_>>,
+) -> ChangedRow {
     match node {
         None => ChangedRow::Missing(path.clone()),
         Some(node) => ChangedRow::Top {
             path: path.clone(),
             is_whole,
+            position: is_placed.then(|| position_of(node)),
             value: node.stored_value().cloned(),
             attributes: node.attributes().clone(),
         },

@@ -58,7 +58,7 @@ impl Mirror {
     pub(super) fn ask(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         let first = Request::Changes {
             path: self.path.clone(),
-            since: self.since,
+            since: self.since.filter(|_| !self.lacks_order),
         };
         self.send(state, first, (now.monotonic_ms, None), out);
     }
@@ -314,7 +314,10 @@ impl Mirror {
             MirroredOrigin::Log(_) => true,
         };
         if !is_guarded || !has_copy || answer.is_refilled || self.since.is_some_and(continues) {
-            state.log_and_replay(Record::MirroredOrigin(origin));
+            // After a crash, only the unknown origin shows that the copy still lacks its order.
+            if !self.lacks_order {
+                state.log_and_replay(Record::MirroredOrigin(origin));
+            }
             return Ok(());
         }
         self.replacement = Some(Replacement(origin));

@@ -260,5 +260,8 @@ fn replaced<'a>(
             }
         }
     }
-    Concluded::of(difference.edits(), "leader".to_owned())
+    // The order of records means nothing to rules.
+    let mut edits = difference.edits();
+    edits.retain(|guarded| !matches!(guarded.edit, Edit::Move { .. }));
+    Concluded::of(edits, "leader".to_owned())
 }
