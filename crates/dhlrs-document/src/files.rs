@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::document::{Action, Document, NewItem};
-use dhlrs_bag::{Attributes, BagNode, Edit, Name, Text, Value, marks};
+use dhlrs_bag::marks::BLOB;
+use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, Text, Value, marks};
 use dhlrs_blob::BlobId;
 use dhlrs_path::Path;
 
@@ -124,9 +125,58 @@ fn fields(description: &Document) -> Option<&[(Text, Document)]> {
     }
 }
 
-/// Returns the hashes of all files that a step can attach, other than those of the content that it replaces.
+/// Returns the strings that the edit may write to `blob` attributes.
 #[must_use]
-pub fn attached_hashes(action: &Action) -> BTreeSet<&str> {
+pub fn written_hashes(edit: &Edit) -> BTreeSet<&str> {
+    let names_blob = edit
+        .path()
+        .query()
+        .is_some_and(|query| query.includes(BLOB));
+    let mut values = Vec::new();
+    let mut rows = &[][..];
+    match edit {
+        Edit::Document { action, .. } => match &**action {
+            Action::Insert {
+                item: NewItem::Content(content),
+                placement,
+                ..
+            } => {
+                values.extend(placement.attributes.as_ref().and_then(|own| own.get(BLOB)));
+                if let Content::Branch(branch) = content {
+                    rows = branch.rows();
+                }
+            }
+            Action::Set(Document::Scalar(value), _)
+            | Action::Update(Document::Scalar(value))
+            | Action::Patch(Document::Scalar(value))
+                if names_blob =>
+            {
+                values.push(value);
+            }
+            action => return attached_hashes(action),
+        },
+        Edit::Set {
+            content,
+            attributes,
+            ..
+        } => {
+            values.extend(attributes.as_ref().and_then(|own| own.get(BLOB)));
+            match content {
+                Some(Content::Branch(branch)) => rows = branch.rows(),
+                Some(Content::Value(value)) if names_blob => values.push(value),
+                _ => {}
+            }
+        }
+        Edit::SetAttributes { attributes, .. } => values.extend(attributes.get(BLOB)),
+        Edit::Replace { branch, .. } | Edit::Merge { branch, .. } => rows = branch.rows(),
+        _ => {}
+    }
+    values.extend(rows.iter().filter_map(|row| row.attributes.get(BLOB)));
+    values.into_iter().filter_map(Value::as_text).collect()
+}
+
+/// Returns the hashes of all files that a step can attach, other than those of the content that it replaces.
+fn attached_hashes(action: &Action) -> BTreeSet<&str> {
     match action {
         Action::Set(document, _)
         | Action::Update(document)

@@ -55,7 +55,7 @@ pub use context::{Context, RebaseText};
 pub use difference::changed_attributes;
 pub use dotted::check_dotted;
 pub use error::{PlanError, PlanErrorKind};
-pub use files::{attached_hashes, blob_of};
+pub use files::{blob_of, written_hashes};
 pub use import::{
     ImportPlan, LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, label_by_key,
     plan_import, retyped,

@@ -6,8 +6,8 @@ mod pruning;
 use std::collections::BTreeMap;
 
 use dhlrs_blob::{BlobId, PIECE_BYTES};
-use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_store::Authority;
+use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
+use dhlrs_store::{Authority, Store};
 use dhlrs_wire::access::Right;
 use dhlrs_wire::{Answer, BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request};
 
@@ -54,6 +54,8 @@ enum Job {
         missing: Option<(BlobId, Wanted)>,
         /// The blob that the request uploads. `None`: the request only reads.
         upload: Option<BlobId>,
+        /// Whether the sender may learn that the disk has the blob. If not, it must upload the blob anyway.
+        shows_presence: bool,
     },
     /// Read an already fetched piece. The fields are the blob, the download id, and the id of the request that gets the
     /// piece.
@@ -65,15 +67,22 @@ enum Job {
 }
 
 impl Blobs {
-    /// Handles a request for a blob. `id` is the request's number.
+    /// Handles a request for a blob. `id` is the request's number. `path` is that of a [`Request::File`].
     pub(crate) fn request(
         &mut self,
         router: &mut Router<'_>,
         id: u64,
         source: &NodeName,
-        store: StoreName,
+        (store, path): (StoreName, Option<Path<'static>>),
         request: BlobRequest,
     ) {
+        let file = path.as_ref().zip(router.stores.get_mut(&store));
+        let shows_presence = match file.map_or(Ok(true), |(path, own)| {
+            own.check_file(source, path, &request)
+        }) {
+            Ok(shows_presence) => shows_presence,
+            Err(refusal) => return router.complete(id, Err(refusal)),
+        };
         let missing = match request {
             BlobRequest::Outline { id, fetch: true } => Some((id, Wanted::Outline)),
             BlobRequest::Piece {
@@ -83,8 +92,13 @@ impl Blobs {
             } => Some((id, Wanted::Piece(index))),
             _ => None,
         };
-        // Fetch only for this process and for clients, which announce no name. Other processes fetch blobs themselves.
-        let missing = missing.filter(|_| router.peers.routes().next_hop(source).is_none());
+        // A replica fetches only for this process, for clients, which announce no name, and for mirrors. Other processes
+        // fetch blobs themselves.
+        let is_client = || path.is_some() || router.peers.routes().next_hop(source).is_none();
+        let fetches = |own: &Store| {
+            own.fetches_from_source() || own.authority() == Authority::Replicated && is_client()
+        };
+        let missing = missing.filter(|_| router.stores.get(&store).is_some_and(fetches));
         let upload = match &request {
             BlobRequest::Offer(outline) => Some(outline.id()),
             BlobRequest::Put { id, .. } => Some(*id),
@@ -94,7 +108,8 @@ impl Blobs {
             id,
             store: store.clone(),
             missing,
-            upload,
+            upload: upload.filter(|_| path.is_none()),
+            shows_presence,
         };
         self.start_request_job(router, id, store, job, request);
     }
@@ -123,7 +138,11 @@ impl Blobs {
                 store,
                 missing,
                 upload,
+                shows_presence,
             } => match (result, missing) {
+                (Ok(Some(_)), _) if !shows_presence => {
+                    router.complete(id, Ok(Reply::Blob(Box::new(BlobReply::Held { pieces: 0 }))));
+                }
                 (Ok(Some(reply)), _) => {
                     // The disk works in order, so a prune that is still running may delete the blob.
                     if let (Some(blob), BlobReply::Held { pieces }) = (upload, &reply)
@@ -136,7 +155,7 @@ impl Blobs {
                     router.complete(id, Ok(Reply::Blob(Box::new(reply))));
                 }
                 (Err(refusal), _) => router.complete(id, Err(refusal)),
-                (Ok(None), Some((blob, wanted))) if is_replicated(router, &store) => {
+                (Ok(None), Some((blob, wanted))) => {
                     self.download_for(router, id, (store, blob), wanted);
                 }
                 (Ok(None), _) => {
@@ -298,7 +317,12 @@ impl Blobs {
             .into_iter()
             .map(|(_, name)| name)
             .chain(unnamed.map(|peer| peer.name.clone()));
-        let download = Download::new(key.1, candidates);
+        let download = match router.stores.get(&key.0) {
+            Some(store) if store.fetches_from_source() => {
+                Download::of_mirror(key.1, store.source_of_file(key.1))
+            }
+            _ => Download::new(key.1, candidates),
+        };
         self.last += 1;
         let number = self.last;
         self.downloads.insert(key.clone(), (number, download));
@@ -334,25 +358,33 @@ impl Blobs {
         let (store, id) = (key.0.clone(), key.1);
         match step {
             Step::Query(from, kind) => {
+                let original = self
+                    .downloads
+                    .get(key)
+                    .and_then(|(_, download)| download.original.clone());
+                // The source of a mirror may lack the file too.
+                let fetch = original.is_some();
                 let (request, timeout_ms) = match kind {
                     QueryKind::Find => (BlobRequest::Find(id), FIND_TIMEOUT_MS),
-                    QueryKind::Outline => {
-                        let fetch = false;
-                        (BlobRequest::Outline { id, fetch }, PIECE_TIMEOUT_MS)
-                    }
+                    QueryKind::Outline => (BlobRequest::Outline { id, fetch }, PIECE_TIMEOUT_MS),
                     QueryKind::Piece(index) => {
-                        let fetch = false;
                         (BlobRequest::Piece { id, index, fetch }, PIECE_TIMEOUT_MS)
                     }
                 };
-                let target = StoreAddress::new(from.clone(), store);
+                let request = Box::new(request);
+                let (target, request) = match original {
+                    Some((source, path)) => (source, Request::File { path, request }),
+                    None => (
+                        StoreAddress::new(from.clone(), store),
+                        Request::Blob(request),
+                    ),
+                };
                 let query = BlobQuery {
                     key: key.clone(),
                     number,
                     from,
                     kind,
                 };
-                let request = Request::Blob(Box::new(request));
                 router.request(
                     Requester::Download(Box::new(query)),
                     &target,
@@ -432,9 +464,4 @@ impl Blobs {
             request,
         });
     }
-}
-
-fn is_replicated(router: &Router<'_>, store: &StoreName) -> bool {
-    let store = router.stores.get(store);
-    store.is_some_and(|store| store.authority() == Authority::Replicated)
 }

@@ -33,6 +33,7 @@
 //! for replicated stores. No tokio, no sockets, no files, no threads.
 
 mod author;
+mod blobs;
 mod calls;
 mod cluster;
 mod dice;

@@ -9,7 +9,7 @@ use dhlrs_engine::{Engine, REMOTE_RESOLVER};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, ResolverOptions, Resolvers};
-use dhlrs_storage::MemoryVfs;
+use dhlrs_storage::{Blobs, MemoryVfs};
 use dhlrs_store::{Mirroring, Ruling};
 
 use crate::cluster::Cluster;
@@ -50,6 +50,8 @@ pub(crate) struct Node {
     /// The sync deadline in ms of each store that acknowledges writes before syncing.
     sync_within_ms: BTreeMap<StoreName, u64>,
     pub(crate) disks: BTreeMap<StoreName, StoreDisk>,
+    /// The attached files of each store that has used any since the last start.
+    pub(crate) blobs: BTreeMap<StoreName, Blobs<MemoryVfs>>,
     /// The number of times the node was started. Events from before the last start are ignored.
     pub(crate) life: u64,
     pub(crate) paused: bool,
@@ -123,6 +125,7 @@ impl Node {
             mirrorings: BTreeMap::new(),
             sync_within_ms: BTreeMap::new(),
             disks: BTreeMap::new(),
+            blobs: BTreeMap::new(),
             life: 0,
             paused: false,
             backlog: VecDeque::new(),
@@ -152,6 +155,7 @@ impl Node {
         engine.set_relaying(dhlrs_engine::Relaying::Always);
         self.engine = Some(engine);
         self.disks.clear();
+        self.blobs.clear();
         self.wake_ms = None;
         self.turn_room = None;
     }

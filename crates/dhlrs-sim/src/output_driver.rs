@@ -170,8 +170,17 @@ impl Cluster {
             }
             // No simulated store binds a resolver whose code the driver would run.
             Output::Resolve { .. } | Output::CancelResolve { .. } => {}
-            // No simulated program attaches anything.
-            Output::Blob { .. } | Output::PruneBlobs { .. } => {}
+            Output::Blob {
+                store,
+                job,
+                request,
+            } => self.blob_job(node, &store, job, request),
+            Output::PruneBlobs {
+                store,
+                job,
+                named,
+                dry_run,
+            } => self.prune_job(node, &store, job, &named, dry_run),
             Output::Call {
                 store,
                 errand,

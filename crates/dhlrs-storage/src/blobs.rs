@@ -222,7 +222,7 @@ impl<V: Vfs> Blobs<V> {
 
     /// Stores the next piece of a blob that was begun, and returns the number of stored pieces,
     /// which is also the index of the next one. After the last piece, the blob is complete and
-    /// durable. Duplicate and out-of-order pieces are ignored.
+    /// durable. Duplicate and out-of-order pieces are ignored, also for a complete blob.
     ///
     /// # Errors
     /// `NotBegun` if the transfer was not begun or an earlier error aborted it, `BadPiece`, or any file system error.
@@ -234,6 +234,9 @@ impl<V: Vfs> Blobs<V> {
         bytes: &[u8],
     ) -> Result<u32, StorageError> {
         let Some(at) = self.partial(id) else {
+            if let Some(outline) = self.outline(id)? {
+                return Ok(outline.piece_count());
+            }
             let path = self.part_path(id);
             let detail = "the transfer of this blob was not started, or must be restarted";
             return Err(StorageError::new(StorageErrorKind::NotBegun, &path, detail));

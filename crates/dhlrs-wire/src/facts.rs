@@ -104,6 +104,12 @@ impl Request {
                 }
                 _ => (Attachments, Reads, WholeStore),
             },
+            Self::File { path, request } => match **request {
+                BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
+                    (Attachments, Uploads, Subtree(path))
+                }
+                _ => (Attachments, Reads, Subtree(path)),
+            },
             Self::PruneBlobs { dry_run: true } => (Attachments, Reads, WholeStore),
             Self::PruneBlobs { dry_run: false } => (Attachments, Maintains, WholeStore),
         };

@@ -179,6 +179,13 @@ pub enum Request {
     /// Changes the rights that a strong store keeps for its cluster. `None` changes nothing, and is a linearizable read.
     /// Answered by [`Reply::RightsVersion`](crate::Reply::RightsVersion).
     Rights(Option<Box<RightsChange>>),
+    /// Like [`Blob`](Self::Blob), for the file of one bag node, so that the right to its path suffices. A forward uploads
+    /// the file before the bag node refers to it. A mirror downloads the file that the bag node refers to.
+    File {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        request: Box<BlobRequest>,
+    },
 }
 
 impl Request {

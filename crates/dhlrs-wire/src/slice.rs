@@ -46,7 +46,8 @@ impl Message {
     pub fn piece_bytes(&self) -> Option<usize> {
         match self {
             Self::Request(message)
-                if let Request::Blob(request) = &message.request
+                if let Request::Blob(request) | Request::File { request, .. } =
+                    &message.request
                     && let BlobRequest::Put { bytes, .. } = &**request =>
             {
                 Some(bytes.len())

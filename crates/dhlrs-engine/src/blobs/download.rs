@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_blob::{BlobId, Outline};
-use dhlrs_path::NodeName;
+use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 
 use crate::requests::origin::QueryKind;
@@ -47,6 +47,8 @@ pub(crate) enum Step {
 #[derive(Debug)]
 pub(crate) struct Download {
     id: BlobId,
+    /// The store and the path from which a mirror fetches the blob. `None`: the store is not a mirror.
+    pub(crate) original: Option<(StoreAddress, Path<'static>)>,
     /// Processes that were not asked yet, the nearest first.
     left: VecDeque<NodeName>,
     /// Processes that were asked whether they have the blob, and have not answered.
@@ -79,6 +81,7 @@ impl Download {
     pub(crate) fn new(id: BlobId, candidates: impl IntoIterator<Item = NodeName>) -> Self {
         Self {
             id,
+            original: None,
             left: candidates.into_iter().collect(),
             finding: BTreeSet::new(),
             sources: VecDeque::new(),
@@ -92,6 +95,18 @@ impl Download {
             wants_outline: Vec::new(),
             wants_pieces: BTreeMap::new(),
             trouble: None,
+        }
+    }
+
+    /// Returns the download of a mirror, which asks only its source.
+    pub(crate) fn of_mirror(id: BlobId, original: Option<(StoreAddress, Path<'static>)>) -> Self {
+        Self {
+            sources: original
+                .iter()
+                .map(|(store, _)| store.node().clone())
+                .collect(),
+            original,
+            ..Self::new(id, [])
         }
     }
 

@@ -250,9 +250,19 @@ impl Step<'_> {
                 });
             }
             Request::Blob(request) if let Some(store) = &store => {
+                return self.blobs.request(
+                    &mut self.router,
+                    id,
+                    source,
+                    (store.clone(), None),
+                    *request,
+                );
+            }
+            Request::File { path, request } if let Some(store) = &store => {
+                let place = (store.clone(), Some(path));
                 return self
                     .blobs
-                    .request(&mut self.router, id, source, store.clone(), *request);
+                    .request(&mut self.router, id, source, place, *request);
             }
             Request::PruneBlobs { dry_run } if let Some(store) = &store => {
                 return self
@@ -260,6 +270,7 @@ impl Step<'_> {
                     .prune(&mut self.router, id, store.clone(), dry_run);
             }
             Request::Blob(_)
+            | Request::File { .. }
             | Request::PruneBlobs { .. }
             | Request::OpenSession
             | Request::CloseSession { .. }

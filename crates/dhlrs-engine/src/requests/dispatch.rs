@@ -90,6 +90,13 @@ impl Router<'_> {
                 );
                 return Err(Refusal::new(RefusalKind::NoRoute, message));
             }
+            if matches!(request.body, Request::File { .. })
+                && request.body.facts().effect == RequestEffect::Uploads
+                && self.peers.is_slow(peer)
+            {
+                let message = format!("{} forwards no files by radio", self.node());
+                return Err(Refusal::new(RefusalKind::Invalid, message));
+            }
             if let Some(limit) = self.peers.trust(peer).limit() {
                 limit.check_delivery(peer, &request.body, request.store.as_ref())?;
             }
@@ -126,8 +133,7 @@ impl Router<'_> {
     fn pass_on(&mut self, request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
         let facts = request.body.facts();
         // For a part of an attachment, the caller's timeout limits only the time without progress.
-        let is_transfer =
-            matches!(&request.body, Request::Blob(blob) if !matches!(**blob, BlobRequest::Find(_)));
+        let is_transfer = matches!(&request.body, Request::Blob(blob) | Request::File { request: blob, .. } if !matches!(**blob, BlobRequest::Find(_)));
         let is_patient = !request.origin.has_deadline() || is_transfer;
         let place = Destination::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);

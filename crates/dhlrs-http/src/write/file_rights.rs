@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::document::{Action, Document, NewItem};
 use dhlrs_bag::marks::BLOB;
-use dhlrs_bag::{Content, Edit, GuardedEdit, Value};
-use dhlrs_json::document::attached_hashes;
+use dhlrs_bag::{GuardedEdit, Value};
+use dhlrs_json::document::written_hashes;
 use dhlrs_path::Path;
 use dhlrs_wire::View;
 use dhlrs_wire::access::Right;
@@ -54,52 +53,4 @@ pub(super) async fn check(writer: &Writer<'_>, edits: &[GuardedEdit]) -> Result<
         Failure::denied("the token may not read a file that this write refers to")
             .hint("upload the file again"),
     )
-}
-
-/// Returns the strings that the edit may write to [`BLOB`] attributes.
-fn written_hashes(edit: &Edit) -> BTreeSet<&str> {
-    let names_blob = edit
-        .path()
-        .query()
-        .is_some_and(|query| query.includes(BLOB));
-    let mut values = Vec::new();
-    let mut rows = &[][..];
-    match edit {
-        Edit::Document { action, .. } => match &**action {
-            Action::Insert {
-                item: NewItem::Content(content),
-                placement,
-                ..
-            } => {
-                values.extend(placement.attributes.as_ref().and_then(|own| own.get(BLOB)));
-                if let Content::Branch(branch) = content {
-                    rows = branch.rows();
-                }
-            }
-            Action::Set(Document::Scalar(value), _)
-            | Action::Update(Document::Scalar(value))
-            | Action::Patch(Document::Scalar(value))
-                if names_blob =>
-            {
-                values.push(value);
-            }
-            action => return attached_hashes(action),
-        },
-        Edit::Set {
-            content,
-            attributes,
-            ..
-        } => {
-            values.extend(attributes.as_ref().and_then(|own| own.get(BLOB)));
-            match content {
-                Some(Content::Branch(branch)) => rows = branch.rows(),
-                Some(Content::Value(value)) if names_blob => values.push(value),
-                _ => {}
-            }
-        }
-        Edit::Replace { branch, .. } | Edit::Merge { branch, .. } => rows = branch.rows(),
-        _ => {}
-    }
-    values.extend(rows.iter().filter_map(|row| row.attributes.get(BLOB)));
-    values.into_iter().filter_map(Value::as_text).collect()
 }

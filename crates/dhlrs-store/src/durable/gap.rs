@@ -55,6 +55,8 @@ pub enum GapCause {
     Interrupted,
     /// The store had values before the forward began.
     EarlierValues,
+    /// Bag nodes have arrived without their attached files.
+    Files,
 }
 
 /// Whether the target has bag nodes that a new or empty source lacks. Those bag nodes may be the only copy of a former

@@ -1,15 +1,19 @@
-//! The blobs that a store references, which must not be deleted.
+//! The blobs that a store references: they must not be deleted, and the rights to their paths decide who may read them.
 
 use std::collections::BTreeSet;
 
 use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{BagNode, Name, Value};
 use dhlrs_blob::{BlobHash, BlobId};
+use dhlrs_document::{blob_of, written_hashes};
 use dhlrs_feed::{Cell, Payload, TreeOp};
+use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_reducer::{FieldRecords, Verdict};
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::access::{Principal, Right};
+use dhlrs_wire::{BlobRequest, Intent, Refusal, RefusalKind};
 
 use crate::machine::Store;
+use crate::request::Caller;
 
 impl Store {
     /// Lets a `$file` attach a blob that has just arrived in full.
@@ -22,7 +26,132 @@ impl Store {
         self.state.files.get_mut().uploads.clear();
     }
 
-    /// Returns the hashes referenced by any bag node, conflict, draft, waiting event or field record. Trees
+    /// Checks a request for the file at a path. Returns whether the sender may learn that the store has the file. An
+    /// upload must first prove that its sender has the file, because anyone can name a hash.
+    ///
+    /// # Errors
+    ///
+    /// [`NoBlob`](RefusalKind::NoBlob) if a download names another file than the bag node does.
+    pub fn check_file(
+        &mut self,
+        source: &NodeName,
+        path: &Path<'_>,
+        request: &BlobRequest,
+    ) -> Result<bool, Refusal> {
+        let node = self.state.published.tree.stored_node(path);
+        let attached = node.and_then(|node| blob_of(node.attributes()));
+        let (id, is_proven) = match request {
+            BlobRequest::Outline { id, .. } | BlobRequest::Piece { id, .. }
+                if attached == Some(*id) =>
+            {
+                return Ok(true);
+            }
+            // The outline of a single piece is only its hash.
+            BlobRequest::Offer(outline) => {
+                let id = outline.id();
+                (
+                    id,
+                    outline.piece_count() > 1 || outline.fits(0, &[]) || attached == Some(id),
+                )
+            }
+            BlobRequest::Put { id, bytes, .. }
+                if blake3::hash(bytes).as_bytes() == id.hash.as_bytes() =>
+            {
+                (*id, true)
+            }
+            BlobRequest::Put { .. } => return Ok(true),
+            _ => {
+                let message = format!("{}/{path} does not refer to this file", self.state.address);
+                return Err(Refusal::new(RefusalKind::NoBlob, message));
+            }
+        };
+        if is_proven {
+            self.state
+                .files
+                .get_mut()
+                .note_delivery(source.clone(), id.hash);
+        }
+        Ok(is_proven)
+    }
+
+    /// Whether the store is a mirror, which fetches files from its source.
+    #[must_use]
+    pub fn fetches_from_source(&self) -> bool {
+        self.kind.mirror().is_some()
+    }
+
+    /// Returns the store and the path from which a mirror fetches a file. `None`: no bag node refers to the file.
+    #[must_use]
+    pub fn source_of_file(&self, blob: BlobId) -> Option<(StoreAddress, Path<'static>)> {
+        let (source, head) = (self.kind.mirror()?.source()?, &self.state.head);
+        let holder = self
+            .state
+            .files
+            .borrow_mut()
+            .holder(blob, &head.bag, head.revision)?;
+        Some((source.clone(), holder.path()))
+    }
+
+    /// Returns the paths of the files that a neighbour may attach without delivering them. `None`: it may attach all files.
+    pub(super) fn file_scopes(
+        &self,
+        caller: &Caller,
+        principal: Option<&Principal>,
+    ) -> Option<Vec<Path<'static>>> {
+        let (principal, name) = (principal?, &self.state.config.name);
+        let scopes = [Right::Read, Right::Write].map(|right| principal.scope(right, true));
+        let is_limited = caller.neighbour.is_some()
+            && self.kind.strong().is_none()
+            && !scopes.iter().any(|scope| scope.covers(name, &Path::ROOT));
+        let places = scopes
+            .iter()
+            .flat_map(|scope| scope.places_in(name.as_str()));
+        is_limited.then(|| places.cloned().collect())
+    }
+
+    /// Refuses a write that refers to a file outside its writer's scopes, unless the writer has delivered the file. A
+    /// mirror or a forward would hand the file out. `O(bag nodes)` for a file that is not delivered.
+    pub(super) fn check_written_files(
+        &mut self,
+        caller: &Caller,
+        intent: &Intent,
+    ) -> Result<(), Refusal> {
+        let (files, tree) = (self.state.files.get_mut(), &self.state.head.bag);
+        if files.delivered.is_empty() && files.writer_scopes.is_none() {
+            return Ok(());
+        }
+        for edit in intent.edits.iter().map(|guarded| &guarded.edit) {
+            for written in written_hashes(edit)
+                .into_iter()
+                .filter_map(|text| text.parse::<BlobHash>().ok())
+            {
+                let mut delivered = files.delivered.iter();
+                if let Some(place) =
+                    delivered.position(|(source, own)| *own == written && *source == caller.source)
+                {
+                    files.delivered.remove(place);
+                    continue;
+                }
+                let is_below = |path: &Path<'_>| {
+                    let mut nodes = tree.stored_node(path).into_iter().flat_map(whole);
+                    nodes.any(|node| node.attributes().get(BLOB).and_then(hash) == Some(written))
+                };
+                if let Some(scopes) = &files.writer_scopes
+                    && !scopes.iter().any(|scope| is_below(scope))
+                    && is_below(&Path::ROOT)
+                {
+                    let message = format!(
+                        "{}: the key may not read the file that this write refers to",
+                        edit.path()
+                    );
+                    return Err(Refusal::new(RefusalKind::NoBlob, message));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the hashes referenced by any bag node, backlog, delivery, conflict, draft, waiting event or field record. Trees
     /// that are not on disk yet are included, because any of them may survive a crash. `O(bag nodes + events)`.
     ///
     /// # Errors
@@ -45,6 +174,15 @@ impl Store {
         let mut named: BTreeSet<BlobHash> = nodes
             .filter_map(|node| hash(node.attributes().get(BLOB)?))
             .collect();
+        named.extend(
+            state
+                .files
+                .get_mut()
+                .delivered
+                .iter()
+                .map(|(_, hash)| *hash),
+        );
+        self.serving.forwards.add_queued_files(&mut named)?;
         let (Some(replica), Ok(blob)) = (self.kind.replica(), Name::new(BLOB)) else {
             return Ok(named);
         };

@@ -40,11 +40,16 @@ impl Store {
             Request::OpenSession => open_session(state, id, caller, out),
             Request::CloseSession { session } => close_session(state, id, caller, session, out),
             Request::Write(intent) => {
-                if principal.is_some_and(|principal| !principal.writes_whole(&state.config.name)) {
-                    state.checks.writer = CheckedWriter::Scoped;
+                self.state.files.get_mut().writer_scopes =
+                    self.file_scopes(caller, principal.as_deref());
+                if principal
+                    .is_some_and(|principal| !principal.writes_whole(&self.state.config.name))
+                {
+                    self.state.checks.writer = CheckedWriter::Scoped;
                 }
                 self.write(now, id, caller, &intent, out);
                 self.state.checks.writer = CheckedWriter::Trusted;
+                self.state.files.get_mut().writer_scopes = None;
             }
             Request::Read(read)
                 if read.tree == ReadTree::Present
@@ -139,6 +144,7 @@ impl Store {
             | Request::Admin(_)
             | Request::Names { .. }
             | Request::Blob(_)
+            | Request::File { .. }
             | Request::PruneBlobs { .. }
             | Request::Writes(_) => {
                 let message = "this request must be sent to a process, not to a store";

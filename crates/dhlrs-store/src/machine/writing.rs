@@ -158,6 +158,7 @@ impl Store {
     ) -> Result<(Ordered, Decided), Refusal> {
         check_envelope(intent)?;
         caller.check_write(&self.state.head.bag, intent)?;
+        self.check_written_files(caller, intent)?;
         let rest = self.serving.forwards.without_echoes(intent);
         if rest.as_ref().is_some_and(|rest| rest.edits.is_empty()) {
             return Ok((Ordered::default(), Decided::Ops(Vec::new())));

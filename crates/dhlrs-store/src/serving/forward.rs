@@ -13,6 +13,7 @@ pub(crate) mod cause;
 mod comparison;
 mod content;
 pub(crate) mod echo;
+mod files;
 mod forward_state;
 mod gap_requests;
 pub(crate) mod lifecycle;
@@ -134,6 +135,8 @@ pub(crate) enum Errand {
     },
     Comparison,
     Notice,
+    /// A request for a part of an attached file, to this store or to the target.
+    File,
 }
 
 impl Forwards {

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use dhlrs_bag::{NodeId, Tree};
-use dhlrs_blob::BlobId;
+use dhlrs_bag::{BagNode, NodeId, Tree};
+use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_document::blob_of;
+use dhlrs_path::{NodeName, Path};
 
 /// The maximum number of recent uploads that a store remembers.
 const KNOWN_UPLOADS_MAX: usize = 4_096;
@@ -14,6 +15,10 @@ const KNOWN_UPLOADS_MAX: usize = 4_096;
 pub(crate) struct KnownFiles {
     /// The newest upload is last.
     pub(crate) uploads: VecDeque<BlobId>,
+    /// The files that a forward's source has proven to have, until it writes their bag nodes. The newest is last.
+    pub(crate) delivered: VecDeque<(NodeName, BlobHash)>,
+    /// The scopes of the key whose write is being validated. `None`: the writer may read every file.
+    pub(crate) writer_scopes: Option<Vec<Path<'static>>>,
     /// One bag node for each file, as of the last scan. An entry can be out of date.
     holders: BTreeMap<BlobId, NodeId>,
     /// The revision of the last scan. `None`: no write has needed one.
@@ -28,22 +33,35 @@ impl KnownFiles {
         self.uploads.push_back(blob);
     }
 
-    /// Whether a write can attach the file. If the last scan does not locate the file, this scans the tree again, at most
-    /// once for each revision.
-    pub(crate) fn has(&mut self, blob: BlobId, tree: &Tree, revision: u64) -> bool {
-        let holder = self.holders.get(&blob).and_then(|id| tree.node_by_id(*id));
-        if holder.and_then(|node| blob_of(node.attributes())) == Some(blob)
-            || self.uploads.contains(&blob)
-        {
-            return true;
+    pub(crate) fn note_delivery(&mut self, source: NodeName, hash: BlobHash) {
+        if self.delivered.len() == KNOWN_UPLOADS_MAX {
+            self.delivered.pop_front();
         }
-        if self.scanned_at.replace(revision) == Some(revision) {
-            return false;
+        self.delivered.push_back((source, hash));
+    }
+
+    /// Whether a write can attach the file.
+    pub(crate) fn has(&mut self, blob: BlobId, tree: &Tree, revision: u64) -> bool {
+        self.uploads.contains(&blob) || self.holder(blob, tree, revision).is_some()
+    }
+
+    /// Returns a bag node that refers to the file. If the last scan does not locate the file, this scans the tree again, at
+    /// most once for each revision.
+    pub(crate) fn holder<'a>(
+        &mut self,
+        blob: BlobId,
+        tree: &'a Tree,
+        revision: u64,
+    ) -> Option<BagNode<'a>> {
+        let holder = self.holders.get(&blob).and_then(|id| tree.node_by_id(*id));
+        let holder = holder.filter(|node| blob_of(node.attributes()) == Some(blob));
+        if holder.is_some() || self.scanned_at.replace(revision) == Some(revision) {
+            return holder;
         }
         let nodes = tree.root().stored_walk().map(|visited| visited.node);
         self.holders = nodes
             .filter_map(|node| Some((blob_of(node.attributes())?, node.id())))
             .collect();
-        self.holders.contains_key(&blob)
+        tree.node_by_id(*self.holders.get(&blob)?)
     }
 }

@@ -12,7 +12,7 @@ use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{Authority, Replication};
 use dhlrs_wire::access::{AdminReply, KeyLine};
-use dhlrs_wire::{Answer, BlobReply, Delivery, Intent, Reply, Request};
+use dhlrs_wire::{Answer, BlobReply, BlobRequest, Delivery, Intent, Reply, Request};
 
 use crate::wires::STREAM;
 
@@ -232,6 +232,17 @@ impl Net {
                             .push_back((to, Input::Link(LinkInput::Frame { link, bytes: frame })));
                         inputs.push_back((at, Input::Link(LinkInput::Sent { link, frames: 1 })));
                     }
+                    Output::Blob {
+                        job,
+                        request: BlobRequest::Put { .. },
+                        ..
+                    } => inputs.push_back((
+                        at,
+                        Input::Blob {
+                            job,
+                            result: Ok(Some(BlobReply::Held { pieces: 1 })),
+                        },
+                    )),
                     Output::Blob { job, .. } => inputs.push_back((
                         at,
                         Input::Blob {

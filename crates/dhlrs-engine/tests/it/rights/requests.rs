@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 40;
+pub(super) const VARIANTS: usize = 41;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -73,6 +73,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::Probe(_) => 37,
         R::AcceptSource => 38,
         R::Rights(_) => 39,
+        R::File { .. } => 40,
     }
 }
 
@@ -161,6 +162,8 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (Writes(Path), R::CloseSession { session: [1; 16] }),
         (Writes(Store), R::Blob(Box::new(BlobRequest::Revive(id)))),
         (Writes(Store), R::Blob(Box::new(BlobRequest::Put { id, index: 0, bytes: vec![1] }))),
+        (Writes(Path), R::File { path: mine(), request: Box::new(BlobRequest::Put { id, index: 0, bytes: vec![1] }) }),
+        (Reads(Path), R::File { path: mine(), request: Box::new(BlobRequest::Outline { id, fetch: true }) }),
         (Writes(Store), R::PruneBlobs { dry_run: false }),
         (Writes(Store), R::Drafts(DraftsRequest::Drop)),
         (Writes(Store), R::Checkpoint),

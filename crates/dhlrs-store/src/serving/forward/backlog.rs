@@ -217,6 +217,22 @@ impl Backlog {
             .map(|entry| entry.revision.saturating_sub(1))
     }
 
+    /// Returns the entries after the cursor. `None`: some are only in the spool.
+    pub(super) fn entries(&self) -> Option<impl Iterator<Item = &Entry>> {
+        let chunks = self.chunks.range(self.place_after(self.passed)..);
+        let entries = chunks
+            .clone()
+            .filter_map(|chunk| chunk.entries.as_deref())
+            .flatten();
+        let entries = entries
+            .chain(&self.tail)
+            .filter(|entry| entry.revision > self.passed);
+        chunks
+            .clone()
+            .all(|chunk| !chunk.is_unloaded())
+            .then_some(entries)
+    }
+
     /// Returns the index of the first chunk that ends after a revision.
     fn place_after(&self, revision: u64) -> usize {
         self.chunks

@@ -16,6 +16,7 @@ use crate::durable::ticket::Batch;
 use crate::serving::forward::archive::ArchiveFilter;
 use crate::serving::forward::backlog::Next;
 use crate::serving::forward::echo::Sender;
+use crate::serving::forward::files::Files;
 use crate::serving::forward::notices::Notices;
 use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::probe::Probes;
@@ -39,6 +40,7 @@ pub(crate) struct Running {
     /// Whether the pattern leaves out the content of bags, and no warning about this has been logged yet.
     may_warn_of_bags: bool,
     pub(super) window: Window,
+    pub(super) files: Files,
     pub(super) mending: Mending,
     pub(super) probes: Probes,
     pub(super) notices: Notices,
@@ -91,6 +93,7 @@ impl Running {
             copy_id: cause::copy_id(plain_id, cause::shift(forward), replica),
             may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             window: Window::default(),
+            files: Files::default(),
             mending: Mending::default(),
             probes: Probes::default(),
             notices: Notices::default(),

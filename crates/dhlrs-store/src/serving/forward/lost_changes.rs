@@ -93,6 +93,7 @@ impl Sending<'_> {
     /// Skips the changes up to `revision`. The skipped messages had counters, so the later messages need a new session.
     fn skip(&mut self, revision: u64, cause: GapCause) -> Option<()> {
         let refused = self.cursor()?.refused;
+        self.withdraw_writes();
         let running = &mut *self.running;
         running.outlet.give_up(revision, cause);
         running.window.flights.clear();

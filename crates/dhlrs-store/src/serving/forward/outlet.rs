@@ -189,7 +189,7 @@ impl Outlet {
             && self
                 .gaps
                 .open
-                .is_some_and(|cause| cause != GapCause::Refused)
+                .is_some_and(|cause| !matches!(cause, GapCause::Refused | GapCause::Files))
         {
             self.gaps.goal.get_or_insert(Goal::Automatic);
         }
@@ -247,6 +247,7 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
         GapCause::RestoredSource => {
             "the source was restored, and the target may have later changes"
         }
+        GapCause::Files => "records have arrived without their attached files",
         GapCause::Interrupted => {
             "the source has run without this forward, which has started afresh"
         }

@@ -18,7 +18,7 @@ use crate::serving::forward::{Errand, Setting, bulk};
 use crate::state::State;
 
 /// The time that a request waits for its answer before it is sent again, in ms.
-const TIMEOUT_MS: u64 = 10_000;
+pub(super) const TIMEOUT_MS: u64 = 10_000;
 /// The cursor is logged after this many answered messages.
 const CURSOR_MESSAGES: u64 = 64;
 
@@ -52,6 +52,7 @@ impl Sending<'_> {
             return;
         }
         self.pump_messages();
+        self.keep_file_gap();
         self.send_notice();
     }
 
@@ -147,13 +148,7 @@ impl Sending<'_> {
     pub(super) fn ask(&mut self, purpose: Errand, request: Request) -> ErrandId {
         let errand = self.state.next_errand();
         self.errands.insert(errand, (self.place, purpose));
-        let target = self.running.forward.to.store().clone();
-        self.out.push(Output::Errand {
-            errand,
-            target,
-            request,
-            timeout_ms: TIMEOUT_MS,
-        });
+        self.send_after_files(errand, request);
         errand
     }
 
@@ -164,6 +159,7 @@ impl Sending<'_> {
             Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
             Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
             Errand::Probe { seen, session } => self.probe_answered(seen, session, result),
+            Errand::File => self.file_answered(id, result),
             Errand::Notice => self.notice_answered(&result),
             Errand::Comparison => self.comparison_answered(id, result),
         }
