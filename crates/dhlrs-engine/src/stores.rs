@@ -59,6 +59,7 @@ impl Stores {
         self.awaits_stores = true;
         self.budget.strong_stores += u64::from(store.role().is_some());
         self.table.insert(name.clone(), store);
+        self.shards.number(&mut self.table);
         self.reads.insert(name, BTreeSet::new());
         self.is_catalog_stale = true;
     }

@@ -5,6 +5,7 @@ pub(crate) mod builder;
 mod checks;
 mod delivery;
 pub(crate) mod joining;
+mod shards;
 mod start;
 mod store_plan;
 

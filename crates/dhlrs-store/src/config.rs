@@ -1,8 +1,10 @@
 //! The configuration of a store.
 
 pub(crate) mod check;
+pub(crate) mod coverage;
 pub(crate) mod derived;
 pub(crate) mod outlets;
+pub(crate) mod shard;
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,40 +31,11 @@ pub const FORWARDS_MAX: usize = 64;
 /// A durable trigger: it sends each change below a pattern to another store exactly once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forward {
-    /// The nodes whose changes are sent.
+    /// The bag nodes whose changes are sent, with their content unless the pattern has a query.
     pub pattern: Pattern,
     /// The target address. Its path replaces the pattern's literal prefix. For example, with the pattern `orders.**`
     /// and the target path `copy`, the node `orders.7` is written to `copy.7`.
     pub to: Address,
-}
-
-impl Forward {
-    /// Returns the warning to log at start-up if the pattern ends in `*`. Such a pattern usually matches records, but
-    /// not their content.
-    #[must_use]
-    pub fn warning(&self) -> Option<String> {
-        let ends_in_star = self.pattern.step_texts().next_back() == Some("*");
-        self.empty_bags_warning().filter(|_| ends_in_star)
-    }
-
-    pub(crate) fn empty_bags_warning(&self) -> Option<String> {
-        let (pattern, whole) = (&self.pattern, self.with_content()?);
-        Some(format!(
-            "the forward of {pattern} sends bags without their content: to send whole records, forward {whole}"
-        ))
-    }
-
-    /// Returns a pattern that also matches the content of the matching bags. `None`: the forward's pattern already
-    /// includes the content, or selects attributes.
-    pub(crate) fn with_content(&self) -> Option<Pattern> {
-        let text = self.pattern.as_str();
-        let below = Pattern::parse(&format!("{text}.**")).ok()?;
-        if self.pattern.query().is_some() || self.pattern.includes(&below) {
-            return None;
-        }
-        // Appending `*` produces a valid pattern only if the last step is `*`.
-        Some(Pattern::parse(&format!("{text}*")).unwrap_or(below))
-    }
 }
 
 /// Default interval at which a replicated store tells its neighbours which events it has, in ms. New events are sent at

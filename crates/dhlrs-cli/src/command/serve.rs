@@ -194,8 +194,8 @@ pub struct ServeArgs {
     ///
     /// With the prefix `exact,`, the target is made identical to the source when the forward first starts and after a
     /// gap (dropped changes). Bag nodes that exist only at the target are then removed. With the prefix `keep,`,
-    /// removals and expiries are not forwarded. With `keep=RECORDS,`, such as `keep=orders.*,`, removals inside
-    /// those records are forwarded.
+    /// the target keeps the matches that the source removes. A pattern with `**` must name those records, as in
+    /// `keep=orders.*,`.
     #[arg(long, value_name = "[exact,|keep,]STORE/PATTERN=ADDRESS")]
     pub forward: Vec<Forward>,
     /// Limits the backlog of unsent changes per forward or publication, e.g. 500MiB; by default 4GiB

@@ -187,14 +187,7 @@ fn the_checker_and_the_log_name_likely_mistakes() {
             .contains("no function \"twice\"")
     );
     world.file("r.rules", r#"fact Box(parts) at "main/boxes.*" fresh 1h"#);
-    let node = world.serve(&[
-        "--store",
-        "main",
-        "--store",
-        "r=rules:r.rules",
-        "--forward",
-        "main/**=far/p/main",
-    ]);
+    let node = world.serve(&["--store", "main", "--store", "r=rules:r.rules"]);
     node.dhlrs(
         &world,
         &[
@@ -206,25 +199,11 @@ fn the_checker_and_the_log_name_likely_mistakes() {
         ],
     )
     .ok();
-    node.dhlrs(
-        &world,
-        &[
-            "mv",
-            "//main/boxes.b.parts.y",
-            "//main/boxes.b.parts.y",
-            "--position",
-            "first",
-        ],
-    )
-    .ok();
     until("the mismatch", || {
         node.dhlrs(&world, &["rules", "status", "//r"])
             .out
             .contains("is an object")
     });
     let log = node.terminate().err;
-    assert!(
-        log.contains("`fresh` has no effect") && log.contains("was reordered"),
-        "{log}"
-    );
+    assert!(log.contains("`fresh` has no effect"), "{log}");
 }

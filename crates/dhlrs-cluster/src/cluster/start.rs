@@ -251,7 +251,7 @@ impl Prepared {
             .all(|outlet| outlets.insert(outlet))
         {
             return Err(ClusterError::config(
-                "two shards have the same forward or topic, and would undo or repeat each other's work: select one shard with `options.has_name`",
+                "two shards have the same forward or topic, and would undo or repeat each other's work: select one shard with `options.has_name`. A forward of the first shard covers all shards",
             ));
         }
         let sessions = Path::parse(RESERVED).unwrap_or_default();

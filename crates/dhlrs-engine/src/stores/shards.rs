@@ -8,19 +8,11 @@ use std::collections::BTreeMap;
 use dhlrs_bag::BagNode;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_store::RequestId;
-use dhlrs_store::cluster_layout::MAPS;
+pub use dhlrs_store::cluster_layout::shard_of;
+use dhlrs_store::cluster_layout::{MAPS, Shard};
 use dhlrs_wire::{Refusal, RefusalKind, Request, Selection};
 
 use super::table::Table;
-
-/// Returns the shard of a map's key: the first 8 bytes of the label's hash, little-endian, modulo the number of shards.
-/// Stored data depends on this function, so it must not change.
-#[must_use]
-pub fn shard_of(label: &str, shards: usize) -> usize {
-    let hash = blake3::hash(label.as_bytes());
-    let first = hash.as_bytes().first_chunk().copied();
-    (u64::from_le_bytes(first.unwrap_or_default()) % shards as u64) as usize
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Shards {
@@ -44,6 +36,16 @@ impl Shards {
             self.stores.push(first.clone());
         }
         self.stores.push(name.clone());
+    }
+
+    /// Gives each shard its place among the shards that were added so far.
+    pub(super) fn number(&self, table: &mut Table) {
+        let count = self.stores.len();
+        for (index, name) in self.stores.iter().enumerate() {
+            if let Some(row) = table.row_mut(name) {
+                row.store.set_shard(Shard { index, count });
+            }
+        }
     }
 
     /// Returns the first shard, if `name` is its name as a shard, and no store has that name.

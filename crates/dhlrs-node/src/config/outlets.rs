@@ -38,10 +38,10 @@ impl StoreOptions {
                 && records.steps().count() > 0
                 && records.steps().all(|step| step != PatternStep::AnyDepth)
                 && options.forwards.last().is_some_and(|forward| {
-                    forward
-                        .pattern
-                        .intersects_subtree(&records.literal_prefix())
-                        && reaches_records(&forward.pattern, records)
+                    let covered = forward.covered();
+                    covered.includes(records)
+                        || covered.intersects_subtree(&records.literal_prefix())
+                            && reaches_records(&covered, records)
                 })
         };
         let parsed = Pattern::parse(records).ok().filter(is_valid);

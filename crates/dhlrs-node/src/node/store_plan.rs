@@ -13,6 +13,7 @@ use crate::node::checks::{
     Topic, check_exact_forwards, check_member, check_rules, paused_topics, stores, topics,
     warn_of_lacking_targets,
 };
+use crate::node::shards::spread_forwards;
 use crate::setup::merging::Merge;
 
 /// The stores that the node opens, with validated options.
@@ -52,7 +53,8 @@ impl StorePlan {
         setup.take_given(&builder.name, builder.history, &mut stores);
         let running = topics(registry, &stores)?;
         let stores = stores.into_iter().map(|options| setup.complete(options));
-        let stores = stores.collect::<Result<Vec<_>, _>>()?;
+        let mut stores = stores.collect::<Result<Vec<_>, _>>()?;
+        spread_forwards(&mut stores);
         let paused = paused_topics(&stores, &running)?;
         Ok(Self {
             stores,

@@ -7,7 +7,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
 use dhlrs_storage::file_names::FIRST_KEY;
-use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
+use dhlrs_store::{Authority, ControlKeeper, Publication, Replication};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::config::first_key::key_in;
@@ -101,9 +101,6 @@ impl Driver {
             .transpose()?;
         let bindings = options.bindings.clone().into();
         config.bindings = options.bindings;
-        for warning in options.forwards.iter().filter_map(Forward::warning) {
-            tracing::warn!("store {name}: {warning}");
-        }
         config.forwards = options.forwards;
         let mut outlets = options.outlets;
         outlets.topics = options

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dhlrs_path::NodeName;
-use dhlrs_store::ForwardMode;
+use dhlrs_path::{NodeName, Pattern};
+use dhlrs_storage::file_names::FORMAT;
+use dhlrs_store::{Forward, ForwardMode};
 use dhlrs_transport::TransportUrl;
 use tokio::time::sleep;
 use tracing::warn;
@@ -41,12 +42,38 @@ impl Merge {
             .filter(|options| !matches!(options.kind, StoreKind::Stored))
             .filter_map(saved_name)
             .map(|store| SetupPart(Part::Principals { store }).key());
-        Ok(Self {
+        let merge = Self {
             dir,
             saved: saved.unwrap_or_default(),
             given: Vec::new(),
             replaced: replaced.collect(),
-        })
+        };
+        listed
+            .iter()
+            .try_for_each(|options| merge.check_archives(options))?;
+        Ok(merge)
+    }
+
+    /// Refuses a new archive whose records are ambiguous. One that may have a backlog starts, and its store pauses it.
+    fn check_archives(&self, options: &StoreOptions) -> Result<(), NodeError> {
+        let (Ok(store), None) = (&options.name, &options.mistake) else {
+            return Ok(());
+        };
+        // The directories of 0.1 do not say which forwards they have.
+        let is_upgraded = self.saved.name().is_none()
+            && (self.dir.as_ref()).is_some_and(|dir| dir.join(FORMAT).is_file());
+        for ((forward, mode), records) in options.forward_modes().zip(&options.outlets.records) {
+            let part = forward_part(store.as_str(), forward, &forward.pattern, SavedMode::Keep);
+            let has_run = is_upgraded || self.saved.parts.contains(&SetupPart(part));
+            if *mode == ForwardMode::Keep
+                && records.is_none()
+                && !(has_run && saved_name(options).is_some())
+                && let Some(message) = forward.ambiguity_of_records(store.as_str())
+            {
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+        }
+        Ok(())
     }
 
     /// Records the given options. A given topic gets the `?history` of the saved one.
@@ -65,6 +92,13 @@ impl Merge {
                 continue;
             };
             self.take_topics(&store, options);
+            for forward in &options.forwards {
+                // The forward continues the backlog of these spellings.
+                let spellings = forward.other_spellings().into_iter();
+                self.replaced.extend(spellings.map(|pattern| {
+                    SetupPart(forward_part(&store, forward, &pattern, SavedMode::Plain)).key()
+                }));
+            }
             self.given
                 .extend(other_parts(&store, options).map(SetupPart));
         }
@@ -228,16 +262,14 @@ fn other_parts(store: &str, options: &StoreOptions) -> impl Iterator<Item = Part
         formula: check.formula_text().to_owned(),
     });
     let forwards = options.forward_modes().zip(&options.outlets.records);
-    let forwards = forwards.map(|((forward, mode), records)| Part::Forward {
-        store: store.to_owned(),
-        pattern: forward.pattern.to_string(),
-        target: forward.to.to_string(),
-        mode: match (mode, records) {
+    let forwards = forwards.map(|((forward, mode), records)| {
+        let mode = match (mode, records) {
             (_, Some(records)) => SavedMode::KeepRecords(records.to_string()),
             (ForwardMode::Keep, None) => SavedMode::Keep,
             (ForwardMode::Exact, None) => SavedMode::Exact,
             _ => SavedMode::Plain,
-        },
+        };
+        forward_part(store, forward, &forward.pattern, mode)
     });
     let topics = options.topics.iter().map(|url| Part::Topic {
         store: store.to_owned(),
@@ -245,6 +277,15 @@ fn other_parts(store: &str, options: &StoreOptions) -> impl Iterator<Item = Part
     });
     let own = replica_parts(store, options).into_iter();
     own.chain(checks).chain(forwards).chain(topics)
+}
+
+fn forward_part(store: &str, forward: &Forward, pattern: &Pattern, mode: SavedMode) -> Part {
+    Part::Forward {
+        store: store.to_owned(),
+        pattern: pattern.to_string(),
+        target: forward.to.to_string(),
+        mode,
+    }
 }
 
 fn with_part(options: StoreOptions, part: &Part) -> StoreOptions {

@@ -288,30 +288,3 @@ async fn a_ring_through_two_replicas_causes_a_warning() {
     })
     .await;
 }
-
-#[tokio::test]
-async fn a_forward_of_bags_without_their_content_names_the_right_pattern() {
-    warnings::listen();
-    let patterns = ["bikes.*", "vans.*.owner", "vans.*.seats", "boats.**"];
-    let options = patterns
-        .iter()
-        .fold(owned(), |own, pattern| own.forward(pattern, "a/main/copy"));
-    let node = start(
-        Mesh::default()
-            .node("a")
-            .store(options)
-            .store(StoreOptions::owned("copy")),
-    )
-    .await;
-    assert_eq!(warnings::heard("forward bikes.**").len(), 1);
-    for path in ["boats.b1.seats", "vans.v1.seats", "vans.v1.owner.age"] {
-        store(&node, "a").set(path, 30).await.unwrap();
-    }
-    until_async("the warning", || async {
-        !warnings::heard("forward vans.*.owner.**").is_empty()
-    })
-    .await;
-    assert!(
-        warnings::heard("of vans.*.seats").is_empty() && warnings::heard("of boats").is_empty()
-    );
-}

@@ -4,14 +4,13 @@ use dhlrs_bag::{BagNode, Value};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::LockRequest;
 
+pub use crate::config::shard::{KEY_DEPTH, MAPS, Shard, shard_of};
 use crate::kinds::ruled::RULES_NODE;
 
 /// The bag with the states of actors.
 pub const ACTORS: &str = "actors";
 /// The bag with the claims on each lock.
 pub const LOCKS: &str = "locks";
-/// The bag of maps.
-pub const MAPS: &str = "maps";
 /// The bag of work queues.
 pub const QUEUES: &str = "queues";
 /// The bag that is reserved for the bookkeeping of a cluster.
@@ -38,8 +37,6 @@ pub const ACTOR_LOCK_PREFIX: &str = "actor:";
 /// The attribute that tags the bag of a `dlock`.
 pub const DLOCK: &str = "dlock";
 
-/// The number of path steps in `maps.MAP.KEY`.
-pub const KEY_DEPTH: usize = 3;
 /// The attribute that stores the original map key when the label is a hash of the key.
 pub const KEY: &str = "key";
 /// The attribute whose timestamp sets the deadline of a map's key.

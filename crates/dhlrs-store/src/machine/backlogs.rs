@@ -6,6 +6,7 @@ use dhlrs_wire::{
 };
 
 use crate::config::outlets::OutletOptions;
+use crate::config::shard::Shard;
 use crate::durable::cursor::ForwardId;
 use crate::durable::record::Record;
 use crate::machine::Store;
@@ -18,6 +19,11 @@ impl Store {
     /// [`publish`](Self::publish) and before the log is read. The driver must run each [`Work`](crate::Work).
     pub fn configure_outlets(&mut self, options: OutletOptions) {
         self.serving.forwards.configure(&self.state.config, options);
+    }
+
+    /// Makes the forwards of this strong store leave the keys of other shards alone. Call it before the log is read.
+    pub fn set_shard(&mut self, shard: Shard) {
+        self.serving.forwards.set_shard(shard);
     }
 
     /// Returns one report for each forward, and then one for each publication.

@@ -16,13 +16,10 @@ const INSPECTED_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct Omissions {
     logged: BTreeSet<Omission>,
-    /// Whether a mirror has polled the store since it opened.
-    is_mirrored: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Omission {
-    Order,
     Derived,
     Attributes,
     EqualValue,
@@ -31,7 +28,6 @@ enum Omission {
 impl Omission {
     const fn text(self) -> &'static str {
         match self {
-            Self::Order => "was reordered, but forwards and mirrors keep only the order of lists",
             Self::Derived => {
                 "is derived, so forwards, mirrors and topics leave it out: derive it at the target too"
             }
@@ -46,7 +42,7 @@ impl Omission {
 
 impl Store {
     pub(super) fn warn_of_omissions(&mut self, changes: &Changes, out: &mut Outputs) {
-        if self.serving.forwards.is_empty() && !self.omissions.is_mirrored {
+        if self.serving.forwards.publishing.is_empty() {
             return;
         }
         for change in changes.list.iter().take(INSPECTED_MAX) {
@@ -58,28 +54,11 @@ impl Store {
 
     fn omission_in(&self, change: &Change) -> Option<(Omission, Path<'static>)> {
         let tree = &self.state.published.tree;
-        let reordered = match change.kind {
-            ChangeKind::Value | ChangeKind::Remove | ChangeKind::Resolve => return None,
-            ChangeKind::Sort => Some(change.path.borrowed()),
-            ChangeKind::Move
-                if change
-                    .old_path
-                    .as_ref()
-                    .is_none_or(|old| *old == change.path) =>
-            {
-                change.path.parent()
-            }
-            _ => None,
-        };
-        if let Some(bag) = reordered {
-            let is_copied = self.omissions.is_mirrored
-                || self
-                    .serving
-                    .forwards
-                    .patterns()
-                    .any(|pattern| pattern.intersects_subtree(&bag));
-            return (is_copied && !marks::is_marked_list(tree.stored_node(&bag)?))
-                .then(|| (Omission::Order, bag.into_owned()));
+        if matches!(
+            change.kind,
+            ChangeKind::Value | ChangeKind::Remove | ChangeKind::Resolve
+        ) {
+            return None;
         }
         self.recorded().next()?;
         let top = tree
@@ -107,7 +86,6 @@ impl Store {
 
     /// Checks the derived values against the outlets, and against the path that a mirror copies.
     pub(super) fn warn_of_derived(&mut self, mirrored: Option<&Path<'_>>, out: &mut Outputs) {
-        self.omissions.is_mirrored |= mirrored.is_some();
         let copied = self
             .derived()
             .find(|path| {

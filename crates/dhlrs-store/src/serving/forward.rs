@@ -20,6 +20,7 @@ pub(crate) mod lifecycle;
 mod lost_changes;
 pub(crate) mod missing_changes;
 mod notices;
+pub(crate) mod order;
 mod outlet;
 mod probe;
 pub(crate) mod publishing;
@@ -28,6 +29,7 @@ mod repair;
 mod report;
 pub(crate) mod reported_gaps;
 mod sender;
+mod spelling;
 mod spooling;
 mod succession;
 pub(crate) mod translate;
@@ -43,6 +45,7 @@ use dhlrs_path::{NodeName, Pattern, StoreAddress};
 use dhlrs_wire::Revision;
 
 use crate::config::outlets::{ForwardMode, OutletOptions};
+use crate::config::shard::Shard;
 use crate::config::{Authority, Config, FORWARD_LOG_BYTES_MAX};
 use crate::durable::cursor::Cursors;
 use crate::durable::gap::Goal;
@@ -90,6 +93,8 @@ pub(crate) struct Forwards {
     /// The id of the store. `None`: it is not configured as replicated.
     replica: Option<StoreId>,
     has_warned_of_replica: bool,
+    /// The place of the store among several shards. `None`: the store is not sharded.
+    shard: Option<Shard>,
 }
 
 /// The store properties that all its forwards share.
@@ -151,7 +156,7 @@ impl Forwards {
                 config.limits.forward_log_bytes_max,
             )
         };
-        Self {
+        let mut forwards = Self {
             list: config.forwards.iter().map(new).collect(),
             publishing: Vec::new(),
             errands: BTreeMap::new(),
@@ -169,6 +174,17 @@ impl Forwards {
             replica,
             sender,
             has_warned_of_replica: false,
+            shard: None,
+        };
+        forwards.share_out_spellings();
+        forwards
+    }
+
+    pub(crate) fn set_shard(&mut self, shard: Shard) {
+        self.shard = Some(shard);
+        for running in &mut self.list {
+            running.outlet.shard = Some(shard);
+            running.translation.is_sharded = true;
         }
     }
 
@@ -201,9 +217,6 @@ impl Forwards {
             running.outlet.is_paused = true;
         }
         self.spooling.spares_orphans = options.spares_unknown && self.setting.duty == Duty::Alone;
-        for (running, records) in self.list.iter_mut().zip(options.records) {
-            running.outlet.records = records;
-        }
         for (running, mode) in self.list.iter_mut().zip(options.modes) {
             running.outlet.mode = mode;
             // A store without a log has begun its forwards already.
@@ -212,6 +225,9 @@ impl Forwards {
                 running.outlet.gaps.is_exact = mode == ForwardMode::Exact;
                 self.is_due = true;
             }
+        }
+        for (running, records) in self.list.iter_mut().zip(options.records) {
+            running.name_records(records);
         }
         for (publishing, topic) in self.publishing.iter_mut().zip(options.topics) {
             publishing.recorded =
@@ -265,6 +281,9 @@ impl Forwards {
         else {
             return;
         };
+        if !is_new {
+            self.follow_spellings(head, false);
+        }
         let revision = changes.meta.revision;
         for running in &mut self.list {
             match head
@@ -340,6 +359,7 @@ impl Forwards {
     /// Lets the backlogs continue from the checkpoint that head was read from.
     pub(crate) fn begin_history(&mut self, head: &Head) {
         self.has_history = true;
+        self.follow_spellings(head, true);
         for running in &mut self.list {
             let cursor = head.forwards.get(&running.outlet.id);
             let last = cursor.map_or(head.revision, |cursor| cursor.needs_older);

@@ -17,6 +17,7 @@ use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind};
 
 use crate::durable::deadline::Deadline;
+use crate::serving::forward::order::is_needless;
 use crate::write::size_limit::Room;
 
 /// The maximum number of bytes that one more id adds to an encoded list.
@@ -55,6 +56,8 @@ pub(crate) struct Edits<'a> {
     pub(crate) edits: &'a [GuardedEdit],
     pub(crate) extras: &'a [Extra],
     pub(crate) atomic: bool,
+    /// Whether a forward has sent the edits, so that its placements are lazy.
+    pub(crate) is_forwarded: bool,
 }
 
 impl<'a> Edits<'a> {
@@ -63,6 +66,7 @@ impl<'a> Edits<'a> {
             edits: &intent.edits,
             extras: &intent.extras,
             atomic: intent.atomic,
+            is_forwarded: intent.origin() == dhlrs_wire::WriteOrigin::Forward,
         }
     }
 
@@ -288,6 +292,12 @@ pub(crate) fn order(
         ..Ordered::default()
     };
     for (place, part) in edits.parts().enumerate() {
+        if edits.is_forwarded
+            && matches!(part, Part::Edit(edit) if is_needless(ground.bag(), &edit.edit))
+        {
+            ordered.change_ends.push(ordered.changes.len());
+            continue;
+        }
         let taken = part.edit(ground).and_then(|edit| {
             let bound = Bound { bindings, own };
             let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;

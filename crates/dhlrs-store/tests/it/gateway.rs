@@ -191,11 +191,14 @@ impl Gateway {
             self.store.defer_syncs(5_000);
             self.store.note_power_cut();
         }
+        // An archive must name its records. Most tests write beside them.
+        let unused = (options.mode == ForwardMode::Keep).then_some("now.records.*");
+        let records = options.records.or(unused);
         let spooled = self.folder().files.keys().cloned().collect();
         self.store.configure_outlets(OutletOptions {
             backlog_bytes_max: options.bytes_max,
             modes: vec![options.mode],
-            records: vec![options.records.map(|records| records.parse().unwrap())],
+            records: vec![records.map(|records| records.parse().unwrap())],
             paused: usize::from(options.is_paused),
             spares_unknown: options.spares_unknown,
             topics: vec![TopicOptions {

@@ -11,7 +11,7 @@ use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 use dhlrs_wire::{EDITS_MAX, Intent, PAGE_BYTES_MAX};
 
-use crate::serving::forward::cause;
+use crate::serving::forward::{cause, order};
 
 /// A batch in which each removal that is followed by new content has become one edit.
 #[derive(Debug)]
@@ -35,6 +35,10 @@ impl Joined {
         // The index of each removal in `edits`, keyed by its path.
         let mut removals: BTreeMap<&str, usize> = BTreeMap::new();
         for edit in &intent.edits {
+            if order::is_placement(&edit.edit) {
+                edits.push(edit.clone());
+                continue;
+            }
             let path = target(edit)?;
             let is_removed = |depth| removals.contains_key(path.head(depth).as_str());
             // Clearing the root does not remove its attributes.

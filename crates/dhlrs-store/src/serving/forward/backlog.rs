@@ -22,7 +22,7 @@ const DISK_BYTES_MIN: u64 = 4 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    outlet: ForwardId,
+    pub(super) outlet: ForwardId,
     chunks: VecDeque<Chunk>,
     tail: VecDeque<Entry>,
     /// The revision of the entry before the tail.

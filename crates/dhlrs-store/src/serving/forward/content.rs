@@ -19,8 +19,13 @@ pub(super) struct MatchingPaths {
 
 impl MatchingPaths {
     pub(super) fn new(pattern: &Pattern, tree: Snapshot) -> Self {
+        Self::below(pattern, tree, pattern.literal_prefix().into_owned())
+    }
+
+    /// Like [`new`](Self::new), for the bag nodes at `top` and below it.
+    pub(super) fn below(pattern: &Pattern, tree: Snapshot, top: Path<'static>) -> Self {
         Self {
-            top: Some(pattern.literal_prefix().into_owned()),
+            top: Some(top),
             pattern: pattern.clone(),
             tree,
             bags: Vec::new(),

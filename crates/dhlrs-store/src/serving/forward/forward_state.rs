@@ -1,6 +1,6 @@
 //! The state of one forward: its backlog, its window, and its progress in the session with the target.
 
-use dhlrs_bag::{Changes, Edit, Snapshot, SubscriberId};
+use dhlrs_bag::{Changes, Snapshot, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
@@ -9,7 +9,7 @@ use dhlrs_wire::{CAUSE_MAX, Refusal, RefusalKind, Revision};
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
 use crate::durable::chunk::{Entry, ForwardPayload};
-use crate::durable::cursor::{ForwardCursor, NO_SESSION};
+use crate::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION};
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::durable::ticket::Batch;
@@ -21,7 +21,8 @@ use crate::serving::forward::notices::Notices;
 use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::probe::Probes;
 use crate::serving::forward::repair::Mending;
-use crate::serving::forward::translate::messages;
+use crate::serving::forward::spelling::Spelling;
+use crate::serving::forward::translate::{Translation, messages};
 use crate::serving::forward::window::{Flight, Message, Window};
 use crate::serving::forward::{CURSOR_MS, cause, echo, named};
 use crate::state::State;
@@ -32,13 +33,14 @@ const RETRY_MS_MAX: u64 = 5_000;
 #[derive(Debug)]
 pub(crate) struct Running {
     pub(super) outlet: Outlet,
+    /// The forward, with the pattern of all bag nodes that it sends. [`Outlet::pattern`] is the configured pattern.
     pub(super) forward: Forward,
+    pub(super) spelling: Spelling,
+    pub(super) translation: Translation,
     /// The store that owns the forward.
     pub(super) store: StoreAddress,
     /// The id that the forward adds to the cause of its messages.
     pub(super) copy_id: SubscriberId,
-    /// Whether the pattern leaves out the content of bags, and no warning about this has been logged yet.
-    may_warn_of_bags: bool,
     pub(super) window: Window,
     pub(super) files: Files,
     pub(super) mending: Mending,
@@ -68,6 +70,13 @@ pub(crate) struct Running {
     pub(super) stopped: Option<String>,
 }
 
+pub(super) fn forward_id(store: &StoreAddress, Forward { pattern, to }: &Forward) -> ForwardId {
+    named(
+        "dhlrs forward 2",
+        format!("{}\n{pattern}\n{to}", store.store()),
+    )
+}
+
 impl Running {
     pub(super) fn new(
         store: StoreAddress,
@@ -75,23 +84,19 @@ impl Running {
         replica: Option<StoreId>,
         bytes_max: usize,
     ) -> Self {
-        let name = format!("{}\n{}\n{}", store.store(), forward.pattern, forward.to);
+        let id = forward_id(&store, forward);
         let plain_id = cause::plain_id(&store, forward);
         let sender = Sender {
             pattern: forward.pattern.clone(),
             plain_id,
         };
         Self {
-            outlet: Outlet::new(
-                named("dhlrs forward 2", &name),
-                sender,
-                forward.to.to_string(),
-                bytes_max,
-            ),
-            forward: forward.clone(),
+            outlet: Outlet::new(id, sender, forward.to.to_string(), bytes_max),
+            forward: forward.with_pattern(forward.covered()),
+            spelling: Spelling::new(id, forward),
+            translation: Translation::before_spelling(forward),
             store,
             copy_id: cause::copy_id(plain_id, cause::shift(forward), replica),
-            may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             window: Window::default(),
             files: Files::default(),
             mending: Mending::default(),
@@ -117,6 +122,8 @@ impl Running {
         let former = std::mem::replace(self, fresh);
         self.outlet = former.outlet;
         self.copy_id = former.copy_id;
+        self.spelling = former.spelling;
+        self.translation = former.translation;
     }
 
     /// Translates a revision, and adds its messages to the backlog. `is_new` is true if no process has sent the
@@ -135,7 +142,7 @@ impl Running {
             let warning = format!("a loop of subscribers was cut: {}", chain.join(" -> "));
             return self.outlet.warnings.extend(is_new.then_some(warning));
         }
-        let mut messages = messages(&self.forward, changes, before, after);
+        let mut messages = messages(&self.translation, changes, before, after);
         let filter = ArchiveFilter::new(&self.forward, self.outlet.records.as_ref());
         messages
             .iter_mut()
@@ -162,8 +169,13 @@ impl Running {
             let trees = trees.as_ref()?;
             let has_messages = self.outlet.concerns(changes)
                 && changes.meta.cause.len() < CAUSE_MAX
-                && !messages(&self.forward, changes, trees.before.as_ref()?, &trees.after)
-                    .is_empty();
+                && !messages(
+                    &self.translation,
+                    changes,
+                    trees.before.as_ref()?,
+                    &trees.after,
+                )
+                .is_empty();
             has_messages.then_some(changes.meta.revision)
         };
         let last = untold.iter().rev().find_map(with_messages);
@@ -173,6 +185,7 @@ impl Running {
     /// Moves entries up to a revision from the backlog to the window, while the window has room. Returns the rest of
     /// the backlog.
     pub(super) fn fill(&mut self, cursor: &ForwardCursor, upto: u64, is_mirror: bool) -> Next {
+        let upto = upto.min(self.outlet.held_after.unwrap_or(upto));
         loop {
             let flights = &self.window.flights;
             let last = flights
@@ -197,9 +210,12 @@ impl Running {
                 self.outlet.warnings.push(warning);
                 None
             });
-            let Some(payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
+            let Some(mut payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
                 return Next::Hole(entry.revision);
             };
+            if !self.leave_out_content(entry.revision, &mut payload.messages) {
+                return Next::Entry(entry);
+            }
             self.add_flights(cursor, &entry, payload, is_mirror);
         }
     }
@@ -217,16 +233,9 @@ impl Running {
             cause,
             mut messages,
         } = payload;
-        let mut all = messages.iter().flatten().map(|edit| &edit.edit);
         let may_be_mirrored = is_mirror || cause.len() > 1;
         let is_echo =
             may_be_mirrored && echo::returns_to_original(&self.forward, &cause, reason.as_deref());
-        if self.may_warn_of_bags && all.any(|edit| matches!(edit, Edit::Merge { .. })) {
-            self.may_warn_of_bags = false;
-            self.outlet
-                .warnings
-                .extend(self.forward.empty_bags_warning());
-        }
         if self.outlet.mode == ForwardMode::Keep {
             let mut filter = ArchiveFilter::new(&self.forward, self.outlet.records.as_ref());
             messages.iter_mut().for_each(|edits| filter.apply(edits));

@@ -28,6 +28,7 @@ impl Forwarding<'_> {
     /// Resumes the forwards when the store has opened. New forwards start at the current revision.
     pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         self.forwards.has_history = true;
+        self.forwards.follow_spellings(&self.state.head, false);
         self.end_or_spare(out);
         self.begin_publications(first_time);
         out.extend(super::reported_gaps::decoding_warnings(&self.state.head).map(Output::Warning));
@@ -53,6 +54,7 @@ impl Forwarding<'_> {
 
     /// Creates a cursor at the current revision for each forward that has no cursor.
     pub(crate) fn begin_new_forwards(&mut self) {
+        self.log_spellings();
         for running in &mut self.forwards.list {
             let forward = running.outlet.id;
             if self.state.head.forwards.contains_key(&forward) {

@@ -65,7 +65,7 @@ impl Sending<'_> {
         };
         let notice = GapNotice {
             path: running.forward.to.path().borrowed().into_owned(),
-            source: format!("{}/{}", running.store, running.forward.pattern),
+            source: format!("{}/{}", running.store, running.outlet.pattern),
             incarnation: self.state.head.incarnation(),
             cause,
             is_repairing,

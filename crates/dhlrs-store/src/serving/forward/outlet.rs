@@ -2,12 +2,13 @@
 
 use std::collections::VecDeque;
 
-use dhlrs_bag::Changes;
+use dhlrs_bag::{Change, ChangeKind, Changes};
 use dhlrs_path::Pattern;
 use dhlrs_trigger::touches;
 use dhlrs_wire::Incarnation;
 
 use crate::config::outlets::ForwardMode;
+use crate::config::shard::Shard;
 use crate::durable::cursor::ForwardId;
 use crate::durable::gap::{Foreign, GapCause, Gaps, Goal, to_cursor};
 use crate::durable::record::Record;
@@ -36,6 +37,10 @@ pub(crate) struct Outlet {
     pub(super) records: Option<Pattern>,
     /// Whether a forward only collects changes.
     pub(super) is_paused: bool,
+    /// The revision after which a forward only collects changes, until it is spelled anew. `None`: it sends all changes.
+    pub(super) held_after: Option<u64>,
+    /// The place of a forward's store among several shards. `None`: the store is not sharded.
+    pub(super) shard: Option<Shard>,
     pub(super) backlog: Backlog,
     /// The newest gaps. They are valid only while this process sends.
     pub(super) gaps: Gaps,
@@ -59,6 +64,8 @@ impl Outlet {
             mode: ForwardMode::Plain,
             records: None,
             is_paused: false,
+            held_after: None,
+            shard: None,
             backlog: Backlog::new(id, bytes_max as u64),
             gaps: Gaps::default(),
             logged_gaps: Gaps::default(),
@@ -71,8 +78,12 @@ impl Outlet {
     /// Whether the changes of a revision may have to be sent.
     pub(super) fn concerns(&self, changes: &Changes) -> bool {
         let came_from_here = self.sender.route(&changes.meta.cause).is_some();
-        let mut list = changes.list.iter();
-        !came_from_here && list.any(|change| touches(&self.sender.pattern, change))
+        let pattern = &self.sender.pattern;
+        let is_touched = |change: &Change| {
+            touches(pattern, change)
+                || change.kind == ChangeKind::Sort && pattern.intersects_subtree(&change.path)
+        };
+        !came_from_here && changes.list.iter().any(is_touched)
     }
 
     /// Returns the revision of the cursor in head. `None`: the outlet has not begun.

@@ -417,7 +417,9 @@ impl Forwarding<'_> {
             cursor.revision == 0
                 && migrate::decode_gaps(cursor).is_ok_and(|gaps| gaps.source.is_some())
         };
-        let unknown = self.state.head.topics.iter().filter(|(id, cursor)| {
+        let topics = self.state.head.topics.iter();
+        let topics = topics.filter(|(id, _)| !super::spelling::is_record(id));
+        let unknown = topics.filter(|(id, cursor)| {
             !is_configured(id) && !is_of_forward(cursor) && !reported_gaps::is_incoming(id)
         });
         unknown.map(|(id, _)| *id).collect()

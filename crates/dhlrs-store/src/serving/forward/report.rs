@@ -29,7 +29,9 @@ impl Forwards {
             .as_ref()
             .or(running.mending.failure.as_ref());
         match (&running.stopped, failure, self.setting.duty) {
-            _ if running.outlet.is_paused => Condition::Paused,
+            _ if running.outlet.is_paused || running.outlet.held_after.is_some() => {
+                Condition::Paused
+            }
             (Some(why), ..) => Condition::Stopped(why),
             _ if cursor.is_some_and(|cursor| cursor.stopped) => Condition::Stopped("stopped"),
             (_, Some(refusal), _) => Condition::Refused(refusal),
@@ -59,7 +61,7 @@ impl Forwards {
                 Condition::Running => "running",
             };
             ForwardStatus {
-                pattern: running.forward.pattern.to_string(),
+                pattern: running.outlet.pattern.clone(),
                 store: running.forward.to.store().clone(),
                 revision: cursor.map_or(0, |cursor| cursor.revision),
                 refused: cursor.map_or(0, |cursor| cursor.refused),
@@ -95,8 +97,9 @@ impl Forwards {
         let (kind, why) = match self.condition(running, head) {
             Condition::Paused => {
                 let message = format!(
-                    "{}: paused, because the node was started without this forward. Its changes are collected",
-                    running.outlet.name()
+                    "{}: paused, because {}. Its changes are collected",
+                    running.outlet.name(),
+                    running.cause_of_pause()
                 );
                 return Some(Problem::new(ProblemKind::ForwardPaused, message));
             }
@@ -112,7 +115,11 @@ impl Forwards {
         let forward = &running.forward;
         Some(Problem::new(
             kind,
-            format!("{} -> {}: {why}", forward.pattern, forward.to.store()),
+            format!(
+                "{} -> {}: {why}",
+                running.outlet.pattern,
+                forward.to.store()
+            ),
         ))
     }
 

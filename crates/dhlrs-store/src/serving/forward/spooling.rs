@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use crate::config::outlets::Spool;
 use crate::durable::chunk::Span;
+use crate::durable::cursor::ForwardId;
 use crate::durable::image::Image;
 use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::port::strong::StrongOutput;
 use crate::port::work::{Task, Work};
 use crate::port::{Output, Outputs};
 use crate::serving::forward::Forwards;
+use crate::serving::forward::backlog::Backlog;
 use crate::state::State;
 
 /// The pause after a job has failed, in ms.
@@ -37,6 +39,17 @@ pub(super) struct Spooling {
     /// log that a snapshot covers. The group is blocked meanwhile, so snapshots are not delayed if the spool is
     /// unwritable.
     pub(super) images: Vec<Image>,
+}
+
+impl Spooling {
+    /// Replaces the content of a backlog with the spooled chunks of another id.
+    pub(super) fn hand_over(&mut self, id: ForwardId, backlog: &mut Backlog) {
+        backlog.release(u64::MAX);
+        backlog.outlet = id;
+        for span in self.orphans.extract_if(.., |span| span.outlet == id) {
+            backlog.adopt(span);
+        }
+    }
 }
 
 impl Forwards {

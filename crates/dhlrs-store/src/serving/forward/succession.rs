@@ -77,6 +77,7 @@ impl Forwards {
     /// At a follower, drops the entries that no leader will send.
     pub(crate) fn note_replayed(&mut self, head: &Head) {
         self.begin_without_image();
+        self.follow_spellings(head, false);
         for publishing in &mut self.publishing {
             publishing.follow(head);
         }

@@ -3,7 +3,7 @@
 //! A node's path at the target is the forward's address, then the steps that follow the pattern's literal leading
 //! steps. A node that leaves the pattern is removed from the target. A node that enters the pattern is sent with all
 //! matching nodes below it. Only the trees before and after the revision matter, so nodes that were both created and
-//! removed within the revision are left out. The target keeps its own order of children.
+//! removed within the revision are left out. Placements follow, which give the target the order of the children.
 
 use std::collections::BTreeMap;
 
@@ -12,29 +12,72 @@ use dhlrs_bag::{
     Row, Snapshot, Value,
 };
 use dhlrs_codec as codec;
+use dhlrs_document::blob_of;
 use dhlrs_path::Path;
 use dhlrs_trigger::touches_below;
 use dhlrs_wire::{EDITS_MAX, PAGE_BYTES_MAX};
 
 use crate::config::Forward;
+use crate::config::shard::Shard;
 use crate::planted::MirrorFault;
+use crate::serving::forward::order::{only_reorders, placements};
+
+/// The settings that determine the messages of a revision.
+#[derive(Clone, Debug)]
+pub(super) struct Translation {
+    /// The forward, with the pattern of all bag nodes that are translated.
+    pub(super) forward: Forward,
+    /// Whether order, files and shards count. They do not for a revision of 0.1.
+    pub(super) is_whole: bool,
+    /// Whether other shards may send to the same target.
+    pub(super) is_sharded: bool,
+}
+
+impl Translation {
+    /// Returns the translation of 0.1, in which a pattern stands for its matches alone.
+    pub(super) fn before_spelling(forward: &Forward) -> Self {
+        Self {
+            forward: forward.clone(),
+            is_whole: false,
+            is_sharded: false,
+        }
+    }
+}
 
 /// Returns the edits that apply a revision to the target, in as few messages as possible. This is a pure function, so
 /// that a restart produces the same messages again.
-pub(crate) fn messages(
-    forward: &Forward,
+pub(super) fn messages(
+    translation: &Translation,
     changes: &Changes,
     before: &Snapshot,
     after: &Snapshot,
 ) -> Vec<Vec<GuardedEdit>> {
-    let mut translation = Translation {
+    let Translation {
+        forward, is_whole, ..
+    } = translation;
+    let mut translator = Translator {
         forward,
+        is_whole: *is_whole,
+        is_sharded: *is_whole && translation.is_sharded,
         edits: Vec::new(),
     };
-    for region in regions(&changes.list) {
-        translation.region(&region, before, after);
+    let is_placed = |change: &Change| *is_whole && only_reorders(change, after);
+    let regions = if changes.list.iter().any(is_placed) {
+        regions_of(changes.list.iter().filter(|change| !is_placed(change)))
+    } else {
+        regions(&changes.list)
+    };
+    let mut appended = Vec::new();
+    for region in &regions {
+        if translator.region(region, before, after) {
+            appended.push(region.path);
+        }
     }
-    packed(translation.edits)
+    let mut edits = translator.edits;
+    if *is_whole {
+        edits.extend(placements(forward, &changes.list, &appended, after));
+    }
+    packed(edits)
 }
 
 /// Returns the edit that copies one bag node to the target, without its descendants. `None`: no edit is needed.
@@ -43,12 +86,14 @@ pub(super) fn node_edit(
     tree: &Snapshot,
     path: &Path<'_>,
 ) -> Option<GuardedEdit> {
-    let mut translation = Translation {
+    let mut translator = Translator {
         forward,
+        is_whole: true,
+        is_sharded: false,
         edits: Vec::new(),
     };
-    translation.enter_one(row_of(&tree.stored_node(path)?), path);
-    translation.edits.pop()
+    translator.enter_one(row_of(&tree.stored_node(path)?), path);
+    translator.edits.pop()
 }
 
 /// Packs edits into as few messages as possible, in the same order.
@@ -108,7 +153,7 @@ pub(crate) fn regions_of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> V
     };
     for change in changes {
         match change.kind {
-            // Resolved values exist in this process only, and the target keeps its own order of children.
+            // Resolved values exist in this process only, and a sort changes no bag node.
             ChangeKind::Resolve | ChangeKind::Conflict | ChangeKind::Sort => {}
             _ => {
                 if let Some(old_path) = &change.old_path
@@ -136,13 +181,18 @@ pub(crate) fn regions_of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> V
     regions.into_iter().map(|(_, region)| region).collect()
 }
 
-struct Translation<'a> {
+struct Translator<'a> {
     forward: &'a Forward,
+    /// See [`Translation::is_whole`].
+    is_whole: bool,
+    /// See [`Translation::is_sharded`].
+    is_sharded: bool,
     edits: Vec<GuardedEdit>,
 }
 
-impl Translation<'_> {
-    fn region(&mut self, region: &Region<'_>, before: &Snapshot, after: &Snapshot) {
+impl Translator<'_> {
+    /// Translates a region. Returns whether the edits create its top node, which the target appends to its bag.
+    fn region(&mut self, region: &Region<'_>, before: &Snapshot, after: &Snapshot) -> bool {
         let (was, is) = (
             before.stored_node(region.path),
             after.stored_node(region.path),
@@ -155,13 +205,14 @@ impl Translation<'_> {
                 self.enter(&is, region.path);
             }
         } else if self.forward.pattern.matches_path(region.path)
-            && let (Some(is), Some(target)) = (is, self.target(region.path))
+            && let (Some(is), Some(target)) = (is, self.forward.path_at_target(region.path))
         {
             match was {
                 Some(was) => self.difference(&was, &is, target),
                 None => self.node(row_of(&is), target),
             }
         }
+        (region.whole || was.is_none()) && self.forward.pattern.matches_path(region.path)
     }
 
     /// Sends the changes of a node that stayed at its path.
@@ -174,9 +225,14 @@ impl Translation<'_> {
             _ => {}
         }
         let (old, new) = (was.attributes(), is.attributes());
+        // The hash and the size together identify a file.
+        let has_new_file = self.is_whole && blob_of(new).is_some() && blob_of(old) != blob_of(new);
         let written = new
             .iter()
-            .filter(|(name, value)| old.get(name.as_str()) != Some(*value))
+            .filter(|(name, value)| {
+                old.get(name.as_str()) != Some(*value)
+                    || has_new_file && matches!(name.as_str(), "blob" | "size")
+            })
             .map(|(name, value)| (name.clone(), value.clone()));
         let gone = old
             .iter()
@@ -197,7 +253,7 @@ impl Translation<'_> {
 
     /// Removes the nodes at the target that matched at `path` or below it. Only the topmost matching nodes get an edit.
     fn leave(&mut self, node: &BagNode<'_>, path: &Path<'_>) {
-        if self.forward.pattern.matches_path(path) {
+        if self.is_removable(path, node.stored_value()) {
             return self.remove(path, node.attributes());
         }
         let mut way = Way::new(path);
@@ -208,7 +264,7 @@ impl Translation<'_> {
             }
             gone = None;
             if let Some(path) = way.to(&row)
-                && self.forward.pattern.matches_path(path)
+                && self.is_removable(path, row.value.as_ref())
             {
                 gone = Some(row.depth);
                 self.remove(path, &row.attributes);
@@ -216,8 +272,14 @@ impl Translation<'_> {
         }
     }
 
+    /// Whether a node matches, and has no keys of other shards below it at the target.
+    fn is_removable(&self, path: &Path<'_>, value: Option<&Value>) -> bool {
+        self.forward.pattern.matches_path(path)
+            && !(self.is_sharded && value.is_none() && Shard::shares_bag(path))
+    }
+
     fn remove(&mut self, path: &Path<'_>, attributes: &Attributes) {
-        match self.target(path) {
+        match self.forward.path_at_target(path) {
             // A root cannot be removed, and keeps its attributes when it is cleared.
             Some(path) if path.is_root() => {
                 let gone = attributes
@@ -247,7 +309,7 @@ impl Translation<'_> {
 
     fn enter_one(&mut self, row: Row, path: &Path<'_>) {
         if self.forward.pattern.matches_path(path)
-            && let Some(target) = self.target(path)
+            && let Some(target) = self.forward.path_at_target(path)
         {
             self.node(row, target);
         }
@@ -288,13 +350,6 @@ impl Translation<'_> {
                 branch,
             });
         }
-    }
-
-    /// Returns the path of a node at the target. `None`: the result would not be a valid path.
-    fn target(&self, path: &Path<'_>) -> Option<Path<'static>> {
-        let prefix = self.forward.pattern.literal_prefix();
-        let rest = path.strip_prefix(&prefix)?;
-        self.forward.to.path().join(&rest).ok()
     }
 
     fn push(&mut self, edit: Edit) {

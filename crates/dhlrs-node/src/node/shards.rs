@@ -1,0 +1,36 @@
+//! Extends the forwards of a cluster's store to its further shards.
+
+use dhlrs_path::Path;
+use dhlrs_store::cluster_layout::MAPS;
+
+use crate::config::store_options::StoreOptions;
+
+/// Copies each forward that reaches the maps to the further shards, unless a shard has a forward with that pattern. The
+/// copies are not saved, so that one `setup drop` ends a forward in all shards.
+pub(super) fn spread_forwards(stores: &mut [StoreOptions]) {
+    let mut shards = stores
+        .iter_mut()
+        .filter(|options| options.kind.cluster().is_some());
+    let Some(first) = shards.next() else { return };
+    let maps = Path::parse(MAPS).unwrap_or_default();
+    let running = first.forwards.len() - first.outlets.paused;
+    for shard in shards {
+        let own = shard.forwards.clone();
+        for (index, forward) in first.forwards.iter().enumerate() {
+            if !forward.covered().intersects_subtree(&maps)
+                || own.iter().any(|own| own.pattern == forward.pattern)
+            {
+                continue;
+            }
+            let place = shard.forwards.len() - shard.outlets.paused;
+            let (from, to) = (&first.outlets, &mut shard.outlets);
+            shard.forwards.insert(place, forward.clone());
+            to.modes.insert(place, from.modes[index]);
+            to.records.insert(place, from.records[index].clone());
+            if from.starting_now.contains(forward) {
+                to.starting_now.push(forward.clone());
+            }
+            to.paused += usize::from(index >= running);
+        }
+    }
+}
