@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod checking;
 pub(crate) mod commit;
 pub(crate) mod expiry;
+mod first_copy;
 pub(crate) mod guard;
 pub(crate) mod idempotency;
 pub(crate) mod intent;

@@ -113,7 +113,7 @@ pub use message::{
 pub use mirror::{ChangedRow, ChangesAnswer, ChangesPage, MIRRORS_MAX};
 pub use note::{Interface, NOTES_MAX, Note, NoteKind};
 pub use other_event::{OtherEvent, OtherEventError, RESERVED_KIND};
-pub use outcome::{ReplacedBag, WriteOutcome};
+pub use outcome::{REFUSED_PATHS_MAX, ReplacedBag, WriteOutcome};
 pub use past_point::PastPoint;
 pub use problem::{Problem, ProblemKind, Problems};
 pub use purpose::{RESTORED_WITHOUT_REACTIONS, WriteOrigin, WritePurpose, source_of_reason};

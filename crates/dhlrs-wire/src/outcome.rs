@@ -10,6 +10,9 @@ use crate::note::{NOTES_MAX, Note};
 use crate::refusal::Refusal;
 use crate::revision::Revision;
 
+/// The maximum number of refused paths that the answer to a forward names, and that a forward retries.
+pub const REFUSED_PATHS_MAX: usize = 256;
+
 /// All that is known about an accepted write.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -33,6 +36,10 @@ pub struct WriteOutcome {
     /// Likely mistakes, at most one of each kind.
     #[serde(deserialize_with = "bounded_vec::<_, _, NOTES_MAX>")]
     pub notes: Vec<Note>,
+    /// For a forward, the paths at and below which edits were skipped. Empty: they are unknown, or there are none.
+    #[doc(hidden)]
+    #[serde(deserialize_with = "bounded_vec::<_, _, REFUSED_PATHS_MAX>")]
+    pub refused: Vec<String>,
 }
 
 /// A bag that has lost its content to a value.
@@ -58,6 +65,7 @@ impl WriteOutcome {
             refusals: Vec::new(),
             replaced: Vec::new(),
             notes: Vec::new(),
+            refused: Vec::new(),
         }
     }
 }

@@ -192,6 +192,7 @@ pub struct ServeArgs {
     pub resolve: Vec<Resolve>,
     /// Forwards changes of matching bag nodes to another address (repeatable)
     ///
+    /// A new forward first sends the present values that the target lacks. The prefix `from=now,` leaves them out.
     /// With the prefix `exact,`, the target is made identical to the source when the forward first starts and after a
     /// gap (dropped changes). Bag nodes that exist only at the target are then removed. With the prefix `keep,`,
     /// the target keeps the matches that the source removes. A pattern with `**` must name those records, as in

@@ -150,6 +150,8 @@ pub struct Forward {
     pub mode: ForwardMode,
     /// The pattern in the prefix `keep=RECORDS,`.
     pub records: Option<String>,
+    /// Whether the prefix `from=now,` is given.
+    pub starts_now: bool,
 }
 
 /// The value of `--publish` or `--consume`: `STORE/PATTERN=URL`.
@@ -464,11 +466,14 @@ impl FromStr for Forward {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', optionally prefixed with `exact,`, `keep,` or `keep=RECORDS,`";
+        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', optionally prefixed with `from=now,` and one of `exact,`, `keep,` or `keep=RECORDS,`";
+        const FROM_NOW: &str = "from=now,";
+        let after_start = text.strip_prefix(FROM_NOW);
+        let prefixed = after_start.unwrap_or(text);
         let mut records = None;
         // The mode precedes the store name, which cannot contain commas. A suffix would be ambiguous, because a path
         // can.
-        let (mode, rest) = match text.split_once(',') {
+        let (mode, rest) = match prefixed.split_once(',') {
             Some(("exact", rest)) => (ForwardMode::Exact, rest),
             Some(("keep", rest)) => (ForwardMode::Keep, rest),
             Some((mode, rest))
@@ -478,8 +483,17 @@ impl FromStr for Forward {
                 records = Some(pattern.to_owned());
                 (ForwardMode::Keep, rest)
             }
-            _ => (ForwardMode::Plain, text),
+            _ => (ForwardMode::Plain, prefixed),
         };
+        let after_mode = rest.strip_prefix(FROM_NOW);
+        let rest = after_mode.unwrap_or(rest);
+        if rest.starts_with("from=") {
+            return Err(usage(
+                text,
+                "the only start is `from=now`, given once".to_owned(),
+                HINT,
+            ));
+        }
         if matches!(rest.split_once(','), Some(("exact" | "keep", _))) {
             return Err(usage(
                 text,
@@ -497,6 +511,7 @@ impl FromStr for Forward {
             address,
             mode,
             records,
+            starts_now: after_start.or(after_mode).is_some(),
         })
     }
 }

@@ -236,6 +236,26 @@ fn a_restored_target_is_a_gap_until_a_repair_that_outlasts_a_restart() {
     });
 }
 
+#[test]
+fn a_late_forward_begins_with_the_present_values_or_from_now() {
+    let world = World::new();
+    let gate = gateway(&world, "gate", &[]);
+    run(&world, &gate, "set //main/r.old 1");
+    run(&world, &gate, "set //main/r.older 0");
+    gate.kill();
+    let later = "from=now,main/r.**=centre/p/main/r.later";
+    let gate = gateway(&world, "gate", &["--forward", PLAIN, "--forward", later]);
+    run(&world, &gate, "set //main/r.old 2");
+    let target = centre(&world, "centre", &gate);
+    let expected = json!({ "old": 2, "older": 0, "later": { "old": 2 } });
+    until("both forwards have arrived", || {
+        tree(&world, &target, "main") == expected
+    });
+    let exact = format!("--forward=exact,{later}");
+    let refused = world.dhlrs(&["serve", "--memory", &exact]);
+    assert!(refused.err.contains("not exact"), "{refused:?}");
+}
+
 /// Lets a gateway send one value, and replaces it by an empty one with this forward.
 fn replaced_source(world: &World, forward: &str) -> (Server, Server) {
     let gate = gateway(world, "old", &["--forward", PLAIN]);

@@ -27,6 +27,22 @@ impl StoreOptions {
         self
     }
 
+    /// Lets the forward that was added last begin without the present values, so that it sends only later changes. That
+    /// forward must not be [exact](ForwardMode::Exact).
+    #[must_use]
+    pub fn starting_now(mut self) -> Self {
+        let last = self.forwards.last().zip(self.outlets.modes.last());
+        if let Some((forward, _)) = last.filter(|(_, mode)| **mode != ForwardMode::Exact) {
+            self.outlets.starting_now.push(forward.clone());
+        } else {
+            let message =
+                "`from=now` (`starting_now` in Rust) must belong to a forward that is not exact";
+            self.mistake
+                .get_or_insert(NodeError::new(NodeErrorKind::Config, message));
+        }
+        self
+    }
+
     /// Adds a forward in the mode [`Keep`](ForwardMode::Keep) for the records that match `records`, such as `orders.*`. Removals
     /// inside a record are sent, so the target keeps each record as it was last written.
     #[must_use]

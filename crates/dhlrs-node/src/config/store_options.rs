@@ -273,6 +273,7 @@ impl StoreOptions {
                 backlog_bytes_max: BACKLOG_BYTES_MAX,
                 modes: Vec::new(),
                 records: Vec::new(),
+                starting_now: Vec::new(),
                 paused: 0,
                 spares_unknown: false,
                 topics: Vec::new(),
@@ -415,8 +416,9 @@ impl StoreOptions {
         self.change(|store| store.add_binding(pattern, resolver, options, None))
     }
 
-    /// Forwards each change below `pattern` to `address` exactly once, even if a process is killed meanwhile. The steps after
-    /// the pattern's leading literal steps are appended to the address.
+    /// Forwards the present values below `pattern` to `address`, and then each change exactly once, even if a process is killed
+    /// meanwhile. The steps after the pattern's leading literal steps are appended to the address. The first copy writes only
+    /// the data that the target lacks; [`starting_now`](Self::starting_now) leaves it out. Refused changes are retried.
     #[must_use]
     pub fn forward(self, pattern: &str, address: &str) -> Self {
         self.forward_with(pattern, address, ForwardMode::Plain)

@@ -29,6 +29,8 @@ pub struct OutletOptions {
     pub modes: Vec<ForwardMode>,
     /// For each forward that keeps removed data, the pattern of its records.
     pub records: Vec<Option<dhlrs_path::Pattern>>,
+    /// The forwards that begin without the present values.
+    pub starting_now: Vec<crate::config::Forward>,
     /// The number of forwards at the end of the list that collect changes, and send nothing.
     pub paused: usize,
     /// Whether a cursor of the log that belongs to no outlet is kept until the next checkpoint, with its backlog. The data

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::durable::cursor::TopicCursor;
 use crate::error::{StoreError, StoreErrorKind};
 
-const ENCODED_BYTES_MAX: usize = 1_024;
+/// The largest record is that of the refused paths of a forward.
+const ENCODED_BYTES_MAX: usize = 512 << 10;
 
 /// The gaps of one outlet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +50,16 @@ pub enum GapCause {
     Missing,
     RestoredTarget,
     RestoredSource,
-    /// The target has refused a part of a repair, or a change of an exact forward.
+    /// The target has refused changes that the forward does not retry.
     Refused,
     /// The store has run without the forward.
     Interrupted,
-    /// The store had values before the forward began.
+    /// The store had values before the forward began. The first copy closes this gap.
     EarlierValues,
+    /// Like `EarlierValues`, but the gap `Interrupted` remains after the first copy.
+    Resumed,
+    /// The first copy has found other values at the target, and has left them.
+    Differs,
     /// Bag nodes have arrived without their attached files.
     Files,
 }
@@ -91,6 +96,11 @@ pub(crate) enum Goal {
 }
 
 impl Gaps {
+    /// Whether the first copy of a forward has not ended yet.
+    pub(crate) const fn awaits_first_copy(&self) -> bool {
+        matches!(self.open, Some(GapCause::EarlierValues | GapCause::Resumed))
+    }
+
     /// Whether a topic keeps the keys that its store lacks.
     pub(crate) fn spares_keys(&self) -> bool {
         self.goal

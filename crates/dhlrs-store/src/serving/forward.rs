@@ -25,6 +25,7 @@ mod outlet;
 mod probe;
 pub(crate) mod publishing;
 pub(crate) mod recent;
+mod refusals;
 mod repair;
 mod report;
 pub(crate) mod reported_gaps;
@@ -196,7 +197,8 @@ impl Forwards {
     pub(crate) fn wants_comparison(&self) -> bool {
         self.list
             .iter()
-            .any(|running| running.outlet.gaps.goal.is_some())
+            .map(|running| &running.outlet.gaps)
+            .any(|gaps| gaps.goal.is_some() || gaps.awaits_first_copy())
     }
 
     /// See [`Store::configure_outlets`](crate::Store::configure_outlets).
@@ -217,6 +219,9 @@ impl Forwards {
             running.outlet.is_paused = true;
         }
         self.spooling.spares_orphans = options.spares_unknown && self.setting.duty == Duty::Alone;
+        for (running, forward) in self.list.iter_mut().zip(&config.forwards) {
+            running.outlet.starts_now = options.starting_now.contains(forward);
+        }
         for (running, mode) in self.list.iter_mut().zip(options.modes) {
             running.outlet.mode = mode;
             // A store without a log has begun its forwards already.

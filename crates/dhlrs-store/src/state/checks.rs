@@ -5,7 +5,7 @@ use dhlrs_wire::{Problem, ProblemKind, Refusal};
 
 use crate::config::check::Check;
 
-/// The time for which the status reports a refused write of a forward, a rule or a trigger.
+/// The time for which the status reports a refused write of a rule or a trigger.
 const REPORTED_MS: u64 = 24 * 3_600_000;
 
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ struct Unseen {
 }
 
 impl Checks {
-    /// Records that a check has refused a record of a forward, a rule or a trigger.
+    /// Records that a check has refused a record of a rule or a trigger.
     pub(crate) fn note_unseen(&mut self, now: Time, refusal: &Refusal) {
         self.unseen = Some(Unseen {
             count: self.recent(now).map_or(0, |unseen| unseen.count) + 1,
@@ -46,7 +46,7 @@ impl Checks {
     pub(crate) fn problem(&self, now: Time) -> Option<Problem> {
         let Unseen { count, last, .. } = self.recent(now)?;
         let message = format!(
-            "changes from forwards, rules and triggers that failed a check: {count}. The last: {last}"
+            "changes from rules and triggers that failed a check: {count}. The last: {last}"
         );
         Some(Problem::new(ProblemKind::ChangesRefused, message))
     }

@@ -101,6 +101,7 @@ impl Judged {
             skipped,
             deadlines,
             first_skipped,
+            refused,
             notes,
             is_drafted,
             parts,
@@ -140,6 +141,8 @@ impl Judged {
         // A forward has no use for the replaced bags, so its answers stay small.
         if intent.origin() != WriteOrigin::Forward {
             outcome.replaced = replaced(&list);
+        } else if refused.len() <= dhlrs_wire::REFUSED_PATHS_MAX {
+            outcome.refused = refused.iter().map(ToString::to_string).collect();
         }
         let result = Ok(Reply::Written(outcome));
         let answer = kept(session, &result);

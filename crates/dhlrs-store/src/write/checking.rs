@@ -62,6 +62,13 @@ pub(crate) fn order_checked(
                 skipped,
                 refusals.values().take(FIRST_SKIPPED_MAX).cloned().collect(),
             );
+            if let Some(rest) = &rest {
+                let mut kept = rest.edits.iter().peekable();
+                for left_out in (intent.edits.iter()).filter(|edit| kept.next_if_eq(edit).is_none())
+                {
+                    ordered.note_refused(&left_out.edit);
+                }
+            }
             break Ok((ordered, decided));
         };
         state.head.bag = Bag::from(before.clone());
@@ -81,7 +88,8 @@ pub(crate) fn order_checked(
             ..attempt.clone()
         });
     };
-    if intent.origin() != WriteOrigin::Caller {
+    // A forward reports its refused changes to both ends, until they have arrived.
+    if intent.origin() == WriteOrigin::Reaction {
         for refusal in refusals.values() {
             state.checks.note_unseen(now, refusal);
         }

@@ -17,6 +17,7 @@ use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind};
 
 use crate::durable::deadline::Deadline;
+use crate::serving::forward::echo::written_path;
 use crate::serving::forward::order::is_needless;
 use crate::write::size_limit::Room;
 
@@ -41,6 +42,8 @@ pub(crate) struct Ordered {
     pub(crate) deadlines: Vec<(NodeId, Option<Deadline>)>,
     pub(crate) skipped: u64,
     pub(crate) first_skipped: Vec<Refusal>,
+    /// The paths at and below which a batch has skipped edits.
+    pub(crate) refused: Vec<Path<'static>>,
     pub(crate) notes: Vec<Note>,
     /// Whether a replica has saved the write as a draft.
     pub(crate) is_drafted: bool,
@@ -206,6 +209,14 @@ impl Ordered {
             .map(|(start, end)| &self.changes[*start..*end])
     }
 
+    /// Records the path of an edit that was skipped, whole or in part.
+    pub(super) fn note_refused(&mut self, edit: &Edit) {
+        let path = written_path(edit);
+        if !self.refused.last().is_some_and(|top| path.starts_with(top)) {
+            self.refused.push(path.into_owned());
+        }
+    }
+
     pub(super) fn skip(&mut self, nodes: u64, refusals: Vec<Refusal>) {
         self.skipped += nodes;
         let room = FIRST_SKIPPED_MAX.saturating_sub(self.first_skipped.len());
@@ -298,6 +309,7 @@ pub(crate) fn order(
             ordered.change_ends.push(ordered.changes.len());
             continue;
         }
+        let skipped = ordered.skipped;
         let taken = part.edit(ground).and_then(|edit| {
             let bound = Bound { bindings, own };
             let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
@@ -349,6 +361,9 @@ pub(crate) fn order(
                 };
                 ordered.skip(nodes, vec![refusal]);
             }
+        }
+        if let Some(edit) = edit.filter(|_| ordered.skipped > skipped) {
+            ordered.note_refused(edit);
         }
         if !atomic {
             ordered.change_ends.push(ordered.changes.len());

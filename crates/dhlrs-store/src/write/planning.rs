@@ -10,6 +10,7 @@ use dhlrs_wire::{Extra, Intent, Refusal};
 
 use crate::state::head::Head;
 use crate::write::expiry::ReadPaths;
+use crate::write::first_copy;
 use crate::write::order::{Edits, Ordered};
 
 /// An intent with plain edits, and the way back to the steps of its caller.
@@ -26,6 +27,8 @@ pub(crate) struct Planned<'a> {
     cleared: Vec<NodeId>,
     skipped: Vec<PlanError>,
     skipped_below: u64,
+    /// The first value in which the first copy of a forward differs from head.
+    difference: Option<Refusal>,
 }
 
 impl<'a> Planned<'a> {
@@ -34,6 +37,19 @@ impl<'a> Planned<'a> {
         given: &'a Intent,
         context: &Context<'_>,
     ) -> Result<Self, Refusal> {
+        if let Some((rest, difference)) = first_copy::lacking(given, &head.bag) {
+            let planned = Planned::new(head, &rest, context)?;
+            return Ok(Self {
+                intent: Cow::Owned(planned.intent.into_owned()),
+                steps: planned.steps,
+                has_several: planned.has_several,
+                subject: planned.subject,
+                cleared: planned.cleared,
+                skipped: planned.skipped,
+                skipped_below: planned.skipped_below,
+                difference,
+            });
+        }
         let mut edits = Cow::Borrowed(&given.edits[..]);
         for (path, amount) in Extra::adds(&given.extras) {
             let add = Edit::document(path.clone(), Action::Add(amount.clone()));
@@ -65,6 +81,7 @@ impl<'a> Planned<'a> {
             })),
             skipped: std::mem::take(&mut plan.skipped),
             skipped_below: plan.skipped_below,
+            difference: None,
         };
         if plan.edits.len() != given.edits.len()
             || !plan.adds.is_empty()
@@ -105,7 +122,13 @@ impl<'a> Planned<'a> {
             .map(|error| refusal(error, self.has_several));
         let mut refusals = Vec::from_iter(skipped.chain(later));
         refusals.sort_by_key(Refusal::edit);
+        if let Some(difference) = self.difference.take() {
+            ordered.skip(1, vec![difference]);
+        }
         ordered.skip(count, refusals);
+        if count > 0 {
+            ordered.refused = vec![Path::ROOT];
+        }
         ordered
             .deadlines
             .splice(..0, self.cleared.into_iter().map(|id| (id, None)));

@@ -96,6 +96,7 @@ pub(crate) struct Options {
     pub(crate) is_restored: bool,
     pub(crate) defers_syncs: bool,
     pub(crate) is_paused: bool,
+    pub(crate) starts_now: bool,
     pub(crate) spares_unknown: bool,
 }
 
@@ -111,6 +112,7 @@ impl Default for Options {
             is_restored: false,
             defers_syncs: false,
             is_paused: false,
+            starts_now: false,
             spares_unknown: false,
         }
     }
@@ -179,6 +181,13 @@ impl Gateway {
             pattern,
             to: options.target.parse().unwrap(),
         });
+        let starting_now = Vec::from_iter(
+            config
+                .forwards
+                .iter()
+                .filter(|_| options.starts_now)
+                .cloned(),
+        );
         self.store = Store::new(config, resolvers()).unwrap();
         if options.is_logged {
             let publication = Publication {
@@ -199,6 +208,7 @@ impl Gateway {
             backlog_bytes_max: options.bytes_max,
             modes: vec![options.mode],
             records: vec![records.map(|records| records.parse().unwrap())],
+            starting_now,
             paused: usize::from(options.is_paused),
             spares_unknown: options.spares_unknown,
             topics: vec![TopicOptions {

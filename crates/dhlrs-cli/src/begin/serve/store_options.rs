@@ -231,6 +231,9 @@ pub(super) fn with_bindings(
             Some(records) => options.forward_keeping(pattern, &address, records),
             None => options.forward_with(pattern, &address, forward.mode),
         };
+        if forward.starts_now {
+            options = options.starting_now();
+        }
     }
     let replicated = args
         .store

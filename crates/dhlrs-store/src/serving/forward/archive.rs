@@ -157,7 +157,7 @@ impl<'a> ArchiveFilter<'a> {
     }
 
     /// Returns the number of steps from a record down to this path. `None`: the path is in no record.
-    fn depth_in_record(&self, path: &Path<'_>) -> Option<usize> {
+    pub(super) fn depth_in_record(&self, path: &Path<'_>) -> Option<usize> {
         let records = self.records?;
         let here = self.source_path(path)?;
         let depth = records.steps().count();

@@ -4,31 +4,48 @@
 
 use std::collections::VecDeque;
 
-use dhlrs_bag::{Attributes, Edit, GuardedEdit, Snapshot, SubscriberId, Value};
+use dhlrs_bag::{
+    Attributes, BagNode, Edit, GuardedEdit, Position, Precondition, Snapshot, SubscriberId, Value,
+};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
-    Answer, EDITS_MAX, FORWARD_REPAIR, Page, PageCursor, Read, ReadRow, ReadTree, Refusal,
-    RefusalKind, Reply, Request, Selection, View,
+    Answer, EDITS_MAX, FORWARD_REPAIR, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, ReadTree,
+    Refusal, RefusalKind, Reply, Request, Selection, View,
 };
 
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
+use crate::config::shard::Shard;
+use crate::durable::gap::Goal;
 use crate::durable::session::SessionId;
 use crate::serving::forward::archive::ArchiveFilter;
 use crate::serving::forward::content::MatchingPaths;
+use crate::serving::forward::echo::written_path;
+use crate::serving::forward::order::{Side, is_placement, placement, sibling};
 use crate::serving::forward::outlet::Outlet;
+use crate::serving::forward::refusals::{Refusals, Resend};
 use crate::serving::forward::sender::is_passing;
 use crate::serving::forward::translate::node_edit;
 use crate::serving::forward::window::Message;
 
-/// The size in bytes at which a message is closed. The last edit may exceed this size.
-const MESSAGE_BYTES: usize = 64 << 10;
+/// The size in bytes from which the first message may end. A slow link must carry it in time.
+const MESSAGE_BYTES_MIN: usize = 1 << 10;
+/// The size in bytes from which a message may end, after quick answers.
+const MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// A subtree of up to this many bytes is never cut between messages, because the target may check it as one record.
+const RECORD_BYTES_MAX: usize = 8 << 10;
+/// A smaller edit counts as this many bytes, so that a message has at most [`EDITS_MAX`] edits.
+const EDIT_BYTES_MIN: usize = PAGE_BYTES_MAX / EDITS_MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Task {
     /// Look for a bag node that only the target has.
     Check,
+    /// The first copy: send the values, of which the target writes those that it lacks. A due check comes first.
+    Fill,
+    /// Send the latest content of the refused paths.
+    Retry,
     SendValues,
     /// Remove everything that exists only in the target, and send the values.
     MakeEqual,
@@ -41,13 +58,33 @@ pub(super) struct Comparison {
     pub(super) revision: u64,
     tree: Snapshot,
     forward: Forward,
+    /// The records of an archive. Its target decides about each of them as a whole.
+    records: Option<Pattern>,
+    shard: Option<Shard>,
     stage: Stage,
+    /// Whether the comparison begins by reading the target.
+    reads: bool,
+    /// Whether the reading only looks for the data of an earlier source, so that the target may refuse it.
+    is_optional: bool,
     has_asked: bool,
-    /// The edits that remove bag nodes and attributes which only the target has.
-    removals: VecDeque<Edit>,
-    unsent: MatchingPaths,
-    /// The first refusal of an edit.
-    refusal: Option<Refusal>,
+    /// The removals and placements that precede the next bag node.
+    queued: VecDeque<Edit>,
+    /// The subtrees to send, by their paths in the source.
+    subtrees: Vec<(Path<'static>, Resend)>,
+    /// The number of subtrees that were begun.
+    begun: usize,
+    /// The rest of the last subtree that was begun.
+    unsent: Option<(MatchingPaths, Resend)>,
+    /// The edits that follow the current message, each with its size in bytes.
+    ahead: VecDeque<(GuardedEdit, usize)>,
+    /// The size in bytes from which the next message may end.
+    message_bytes: usize,
+    /// The earlier refusals that this comparison settles.
+    pub(super) tried: Refusals,
+    /// The refusals of this comparison's own edits.
+    pub(super) refusals: Refusals,
+    /// The first value that the target has kept, because it differs.
+    pub(super) difference: Option<Refusal>,
 }
 
 #[derive(Debug)]
@@ -68,27 +105,94 @@ pub(super) enum Outcome {
     Retry(Refusal),
     /// The comparison must begin again.
     Failed(Refusal),
-    /// The comparison has ended. The text describes a difference that remains.
-    Differs(String),
+    /// The check has ended. The text is the path of a bag node that only the target has.
+    Checked(Option<String>),
     Done,
 }
 
 impl Comparison {
-    pub(super) fn new(task: Task, forward: &Forward, tree: Snapshot, revision: u64) -> Self {
-        Self {
+    pub(super) fn new(
+        task: Task,
+        forward: &Forward,
+        outlet: &Outlet,
+        tree: Snapshot,
+        revision: u64,
+    ) -> Self {
+        let top = forward.pattern.literal_prefix().into_owned();
+        let mut tried = outlet.refusals.clone();
+        tried.paths.retain(|_, resend| match task {
+            Task::Check | Task::Fill => false,
+            Task::SendValues => *resend != Resend::Whole,
+            Task::Retry | Task::MakeEqual => true,
+        });
+        let subtrees = match task {
+            Task::Check => Vec::new(),
+            Task::Fill => vec![(top, Resend::Lacking)],
+            Task::Retry => refused_subtrees(forward, &tried, &tree),
+            Task::SendValues | Task::MakeEqual => vec![(top, Resend::Values)],
+        };
+        let mut refusals = Refusals::default();
+        // The source has removed a record that its archive has never accepted.
+        let record_depth = (outlet.records.as_ref()).map_or(usize::MAX, |own| own.steps().count());
+        refusals.has_lost = task == Task::Retry
+            && outlet.mode == ForwardMode::Keep
+            && subtrees.iter().any(|(path, _)| {
+                let record = path.head(path.depth().min(record_depth));
+                tree.stored_node(&record).is_none()
+            });
+        let mut comparison = Self {
             task,
             revision,
-            unsent: MatchingPaths::new(&forward.pattern, tree.clone()),
             tree,
             forward: forward.clone(),
-            stage: match task {
-                Task::SendValues => Stage::Opening,
-                Task::Check | Task::MakeEqual => Stage::Reading(None),
-            },
+            shard: outlet.shard,
+            records: outlet.records.clone(),
+            stage: Stage::Opening,
+            reads: matches!(task, Task::Check | Task::MakeEqual)
+                || task == Task::Fill && outlet.gaps.goal == Some(Goal::Check),
+            is_optional: outlet.gaps.goal == Some(Goal::Check),
             has_asked: false,
-            removals: VecDeque::new(),
-            refusal: None,
+            queued: VecDeque::new(),
+            subtrees,
+            begun: 0,
+            unsent: None,
+            ahead: VecDeque::new(),
+            // A check may need several refused paths in one message.
+            message_bytes: if task == Task::Retry {
+                PAGE_BYTES_MAX / 2
+            } else {
+                MESSAGE_BYTES_MIN
+            },
+            tried,
+            refusals,
+            difference: None,
+        };
+        comparison.rewind();
+        comparison
+    }
+
+    /// Lets a first copy begin again with the same tree.
+    pub(super) fn rewind(&mut self) {
+        self.stage = if self.reads {
+            Stage::Reading(None)
+        } else {
+            Stage::Opening
+        };
+        self.begun = 0;
+        self.unsent = None;
+        self.queued.clear();
+        self.ahead.clear();
+    }
+
+    /// Lets the next messages be larger, after a quick answer.
+    pub(super) fn widen(&mut self) {
+        if self.message_bytes < MESSAGE_BYTES_MAX {
+            self.message_bytes *= 4;
         }
+    }
+
+    pub(super) const fn is_opening(&self) -> bool {
+        matches!(self.stage, Stage::Opening)
     }
 
     /// Whether later changes must wait. A check only needs its read to arrive first.
@@ -104,6 +208,16 @@ impl Comparison {
     }
 
     pub(super) fn request(&mut self, now: Time, copy_id: SubscriberId, outlet: &Outlet) -> Request {
+        // The changes up to the tree's revision may have added refusals since the retry was planned.
+        if self.task == Task::Retry && !self.has_asked {
+            *self = Self::new(
+                self.task,
+                &self.forward,
+                outlet,
+                self.tree.clone(),
+                self.revision,
+            );
+        }
         self.has_asked = true;
         match &self.stage {
             Stage::Reading(None) => read(self.selection()),
@@ -143,34 +257,31 @@ impl Comparison {
         }
     }
 
-    /// Handles the target's answer. `newest` is the store's currently published tree.
-    pub(super) fn take_answer(&mut self, answer: Answer, newest: &Snapshot) -> Outcome {
+    /// Handles the target's answer. `newest` is the store's currently published tree, and `refused` has the forward's
+    /// refused paths.
+    pub(super) fn take_answer(
+        &mut self,
+        answer: Answer,
+        newest: &Snapshot,
+        refused: &Refusals,
+    ) -> Outcome {
         match (&self.stage, answer) {
-            (Stage::Reading(_), Ok(Reply::Page(page))) => self.take_page(&page, newest),
-            (Stage::Opening, Ok(Reply::Session { session })) => self.next_message(session, 1),
-            (
-                &Stage::Writing {
-                    session, counter, ..
-                },
-                answer,
-            ) => {
-                let refusal = match answer {
-                    Ok(Reply::Written(written)) => written.refusals.into_iter().next(),
-                    Ok(_) => None,
-                    Err(refusal) => match refusal.kind() {
-                        RefusalKind::AlreadyApplied { .. } => None,
-                        RefusalKind::UnknownSession | RefusalKind::OutOfOrder { .. } => {
-                            return Outcome::Failed(refusal);
-                        }
-                        // The target may not have seen this counter, so no message can follow.
-                        RefusalKind::TooLarge => return Outcome::Differs(refusal.to_string()),
-                        kind if is_passing(kind) => return Outcome::Retry(refusal),
-                        _ => Some(refusal),
-                    },
-                };
-                self.refusal = self.refusal.take().or(refusal);
-                self.next_message(session, counter + 1)
+            (Stage::Reading(_), Ok(Reply::Page(page))) => self.take_page(&page, newest, refused),
+            // A key without read permission cannot run the check.
+            (Stage::Reading(_), Err(refusal))
+                if self.is_optional
+                    && (refusal.kind() == RefusalKind::Denied || !is_passing(refusal.kind())) =>
+            {
+                self.end_reading(Outcome::Checked(None))
             }
+            // The check follows later, because the link may be too slow for it.
+            (Stage::Reading(_), Err(refusal))
+                if self.task == Task::Fill && refusal.kind() == RefusalKind::Timeout =>
+            {
+                self.end_reading(Outcome::Continues)
+            }
+            (Stage::Opening, Ok(Reply::Session { session })) => self.next_message(session, 1),
+            (Stage::Writing { .. }, answer) => self.take_written(answer),
             (_, Err(refusal)) => Outcome::Failed(refusal),
             (_, Ok(_)) => Outcome::Failed(Refusal::new(
                 RefusalKind::Invalid,
@@ -179,27 +290,79 @@ impl Comparison {
         }
     }
 
-    fn take_page(&mut self, page: &Page, newest: &Snapshot) -> Outcome {
+    fn take_written(&mut self, answer: Answer) -> Outcome {
+        let Stage::Writing {
+            session,
+            counter,
+            edits,
+        } = &mut self.stage
+        else {
+            return Outcome::Continues;
+        };
+        let is_refused = match &answer {
+            Ok(Reply::Written(written)) => {
+                let difference = written.refusals.first().filter(|refusal| {
+                    refusal.kind() == RefusalKind::Exists
+                        && edits.iter().any(|edit| edit.precondition.is_some())
+                });
+                self.difference = self.difference.take().or_else(|| difference.cloned());
+                written.skipped > u64::from(difference.is_some())
+            }
+            Ok(_) => false,
+            Err(refusal) => match refusal.kind() {
+                RefusalKind::UnknownSession | RefusalKind::OutOfOrder { .. } => {
+                    return Outcome::Failed(refusal.clone());
+                }
+                // The target may not have seen this counter, so the message is sent again without edits.
+                RefusalKind::TooLarge if !edits.is_empty() => {
+                    self.refusals.add(&std::mem::take(edits), &answer);
+                    return Outcome::Continues;
+                }
+                kind if is_passing(kind) => return Outcome::Retry(refusal.clone()),
+                _ => true,
+            },
+        };
+        if is_refused {
+            self.refusals.add(edits, &answer);
+        }
+        let (session, counter) = (*session, *counter);
+        self.next_message(session, counter + 1)
+    }
+
+    fn end_reading(&mut self, outcome: Outcome) -> Outcome {
+        self.reads = false;
+        self.stage = Stage::Opening;
+        outcome
+    }
+
+    fn take_page(&mut self, page: &Page, newest: &Snapshot, refused: &Refusals) -> Outcome {
         for row in &page.rows {
             let Some((here, there)) = self.paths_of(row) else {
                 continue;
             };
+            if (self.shard).is_some_and(|shard| shard.may_be_of_another(&self.tree, &here)) {
+                continue;
+            }
             if self.task == Task::MakeEqual {
                 self.note_removals(row, &here, there);
                 continue;
             }
             let is_top_bag = row.value.is_none() && there == *self.forward.to.path();
+            // A bag node whose removal was refused comes from this source.
             if !is_top_bag
+                && !refused.covers(&there, Resend::Whole)
                 && [&self.tree, newest]
                     .iter()
                     .all(|tree| tree.stored_node(&here).is_none())
             {
-                return Outcome::Differs(there.to_string());
+                return self.end_reading(Outcome::Checked(Some(there.to_string())));
             }
         }
         self.stage = match page.next {
             Some(cursor) => Stage::Reading(Some(cursor)),
-            None if self.task == Task::Check => return Outcome::Done,
+            None if self.task != Task::MakeEqual => {
+                return self.end_reading(Outcome::Checked(None));
+            }
             None => Stage::Opening,
         };
         Outcome::Continues
@@ -208,8 +371,7 @@ impl Comparison {
     /// Returns the paths of a row in the source and at the target. `None`: the forward does not write to that path.
     fn paths_of(&self, row: &ReadRow) -> Option<(Path<'static>, Path<'static>)> {
         let there = Path::parse(&row.name).ok()?.into_owned();
-        let rest = there.strip_prefix(self.forward.to.path())?;
-        let here = self.forward.pattern.literal_prefix().join(&rest).ok()?;
+        let here = self.forward.path_at_source(&there)?;
         self.forward
             .pattern
             .matches_path(&here)
@@ -217,7 +379,7 @@ impl Comparison {
     }
 
     fn note_removals(&mut self, row: &ReadRow, here: &Path<'_>, path: Path<'static>) {
-        let is_removed = matches!(self.removals.back(), Some(Edit::Remove { path: above }) if path.strip_prefix(above).is_some());
+        let is_removed = matches!(self.queued.back(), Some(Edit::Remove { path: above }) if path.strip_prefix(above).is_some());
         // The attributes of a root hold the target's own settings.
         if is_removed || path.is_root() {
             return;
@@ -225,7 +387,7 @@ impl Comparison {
         let node = self.tree.stored_node(here);
         let Some(node) = node.filter(|node| node.stored_value().is_some() == row.value.is_some())
         else {
-            return self.removals.push_back(Edit::Remove { path });
+            return self.queued.push_back(Edit::Remove { path });
         };
         let extra = row
             .attributes
@@ -233,41 +395,135 @@ impl Comparison {
             .filter(|(name, _)| node.attributes().get(name.as_str()).is_none());
         let attributes: Attributes = extra.map(|(name, _)| (name.clone(), Value::Null)).collect();
         if !attributes.is_empty() {
-            self.removals
+            self.queued
                 .push_back(Edit::SetAttributes { path, attributes });
         }
     }
 
     fn next_message(&mut self, session: SessionId, counter: u64) -> Outcome {
-        let mut edits = Vec::new();
-        let mut bytes = 0;
-        while bytes < MESSAGE_BYTES
-            && edits.len() < EDITS_MAX
-            && let Some(edit) = self.next_edit()
-        {
-            bytes += dhlrs_codec::encoded_bytes(&edit, MESSAGE_BYTES).unwrap_or(MESSAGE_BYTES);
-            edits.push(edit);
-        }
-        let outcome = match &self.refusal {
-            _ if !edits.is_empty() => Outcome::Continues,
-            Some(refusal) => Outcome::Differs(refusal.to_string()),
-            None => Outcome::Done,
-        };
+        let count = self.look_ahead();
+        let edits = Vec::from_iter(self.ahead.drain(..count).map(|(edit, _)| edit));
         self.stage = Stage::Writing {
             session,
             counter,
             edits,
         };
-        outcome
+        if count == 0 {
+            Outcome::Done
+        } else {
+            Outcome::Continues
+        }
+    }
+
+    /// Returns the number of edits in the next message. From its least size on, the message ends before the edit that is
+    /// nearest to the root. That edit is in no subtree that is smaller than the searched range.
+    fn look_ahead(&mut self) -> usize {
+        let bytes_max = self.message_bytes + self.message_bytes.max(RECORD_BYTES_MAX);
+        let mut bytes = 0;
+        let mut end: Option<(usize, usize)> = None;
+        for count in 0.. {
+            if count == self.ahead.len() {
+                let Some(edit) = self.next_edit() else {
+                    return count;
+                };
+                let size =
+                    dhlrs_codec::encoded_bytes(&edit, PAGE_BYTES_MAX).unwrap_or(PAGE_BYTES_MAX);
+                self.ahead.push_back((edit, size.max(EDIT_BYTES_MIN)));
+            }
+            let (edit, size) = &self.ahead[count];
+            if bytes >= self.message_bytes {
+                // A placement belongs to the bag node before it.
+                let depth = if is_placement(&edit.edit) {
+                    usize::MAX
+                } else {
+                    written_path(&edit.edit).depth()
+                };
+                end = Some(end.map_or((depth, count), |end| end.min((depth, count))));
+            }
+            if bytes >= bytes_max {
+                break;
+            }
+            bytes += size;
+        }
+        end.map_or(0, |(_, count)| count)
     }
 
     fn next_edit(&mut self) -> Option<GuardedEdit> {
-        let removal = self.removals.pop_front().map(GuardedEdit::from);
-        removal.or_else(|| {
-            self.unsent
-                .find_map(|path| node_edit(&self.forward, &self.tree, &path))
-        })
+        loop {
+            if let Some(edit) = self.queued.pop_front() {
+                return Some(edit.into());
+            }
+            if let Some((paths, resend)) = &mut self.unsent
+                && let Some(path) = paths.next()
+            {
+                let Some(mut edit) = node_edit(&self.forward, &self.tree, &path) else {
+                    continue;
+                };
+                let archive = ArchiveFilter::new(&self.forward, self.records.as_ref());
+                let is_record = archive.depth_in_record(&written_path(&edit.edit)).is_some();
+                if *resend == Resend::Lacking && !is_record {
+                    edit.precondition = Some(Precondition::Missing);
+                }
+                self.queue_placements(&path);
+                return Some(edit);
+            }
+            let (top, resend) = self.subtrees.get(self.begun)?.clone();
+            self.begun += 1;
+            match self
+                .forward
+                .path_at_target(&top)
+                .filter(|_| resend == Resend::Whole)
+            {
+                Some(path) if path.is_root() => self.queued.push_back(Edit::Clear { path }),
+                Some(path) => self.queued.push_back(Edit::Remove { path }),
+                None => {}
+            }
+            let paths = MatchingPaths::below(&self.forward.pattern, self.tree.clone(), top);
+            self.unsent = Some((paths, resend));
+        }
     }
+
+    /// Puts a bag node after its predecessor. A retried one also goes before the next sibling that the target has.
+    fn queue_placements(&mut self, path: &Path<'_>) -> Option<()> {
+        let node = self.tree.stored_node(path)?;
+        let after = placement(&self.forward, node, Side::After);
+        self.queued.extend(after.map(|guarded| guarded.edit));
+        let is_retried = |node: &BagNode<'_>| {
+            let there = self.forward.path_at_target(&node.path());
+            there.is_some_and(|there| self.tried.paths.contains_key(&there))
+        };
+        // Below the top, the later siblings are not in their places yet.
+        let (top, _) = self.subtrees.get(self.begun.checked_sub(1)?)?;
+        if self.task == Task::Retry && top.depth() == path.depth() {
+            let is_sent = |node: &BagNode<'_>| self.forward.pattern.matches_path(&node.path());
+            let mut later = std::iter::successors(Some(node), |node| sibling(*node, Side::Before));
+            let anchor = later
+                .find(|node| !is_retried(node) && is_sent(node))?
+                .label()
+                .clone();
+            let path = self.forward.path_at_target(path)?;
+            let (to, position) = (path.clone(), Some(Position::BeforeLabel(anchor)));
+            self.queued.push_back(Edit::Move { path, to, position });
+        }
+        Some(())
+    }
+}
+
+/// Returns the source's paths of refused changes, in the order of the tree.
+fn refused_subtrees(
+    forward: &Forward,
+    refusals: &Refusals,
+    tree: &Snapshot,
+) -> Vec<(Path<'static>, Resend)> {
+    let paths = refusals.paths.iter();
+    let mut subtrees = Vec::from_iter(
+        paths.filter_map(|(there, resend)| Some((forward.path_at_source(there)?, *resend))),
+    );
+    subtrees.sort_by_cached_key(|(path, _)| {
+        let index = |depth| Some(tree.stored_node(&path.head(depth))?.index());
+        Vec::from_iter((1..=path.depth()).map(index))
+    });
+    subtrees
 }
 
 /// Returns a read of stored values, without the descendants of the selected bag nodes.

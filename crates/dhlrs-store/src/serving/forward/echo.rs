@@ -164,7 +164,7 @@ const fn is_direct(route: &[SubscriberId]) -> bool {
 }
 
 /// Returns the path of the bag node that an edit writes. A forward creates a bag by merging one row into its parent.
-pub(super) fn written_path(edit: &Edit) -> Path<'_> {
+pub(crate) fn written_path(edit: &Edit) -> Path<'_> {
     if let Edit::Merge { path, branch } = edit
         && let [row] = branch.rows()
         && let Ok(child) = path.child(row.label.as_str())

@@ -87,7 +87,7 @@ impl Sending<'_> {
             errand,
             target,
             request,
-            timeout_ms: TIMEOUT_MS,
+            timeout_ms: TIMEOUT_MS << self.running.mending.timeouts,
         });
     }
 
@@ -226,7 +226,7 @@ impl Sending<'_> {
         if files.has_skipped && outlet.gaps.open.is_none() {
             outlet.open_gap(GapCause::Files);
         }
-        files.has_skipped &= outlet.gaps.goal.is_some();
+        files.has_skipped &= outlet.gaps.goal.is_some() || outlet.gaps.awaits_first_copy();
     }
 }
 

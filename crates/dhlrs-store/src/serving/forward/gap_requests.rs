@@ -71,6 +71,7 @@ impl Sending<'_> {
             gaps.goal.take_if(|goal| *goal != Goal::Check);
             gaps.open = None;
             gaps.foreign.keep();
+            self.running.outlet.refusals.clear();
         }
     }
 }

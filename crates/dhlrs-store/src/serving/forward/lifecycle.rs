@@ -9,7 +9,7 @@ use crate::durable::gap::{GapCause, Gaps, Goal};
 use crate::durable::record::Record;
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
-use crate::serving::forward::content::is_empty;
+use crate::serving::forward::content::MatchingPaths;
 use crate::serving::forward::sender::Sending;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::State;
@@ -69,13 +69,17 @@ impl Forwarding<'_> {
                 goal,
                 ..Gaps::default()
             };
-            if has_run {
-                running.outlet.open_gap(GapCause::Interrupted);
-            } else if goal.is_some()
+            let mut present =
+                MatchingPaths::new(&running.forward.pattern, self.state.head.bag.snapshot());
+            let copies = goal.is_some()
                 && running.outlet.mode != ForwardMode::Exact
-                && !is_empty(&running.forward, &self.state.head.bag.snapshot())
-            {
-                running.outlet.open_gap(GapCause::EarlierValues);
+                && !running.outlet.starts_now
+                && present.any(|path| !path.is_root());
+            match (has_run, copies) {
+                (true, true) => running.outlet.open_gap(GapCause::Resumed),
+                (true, false) => running.outlet.open_gap(GapCause::Interrupted),
+                (false, true) => running.outlet.open_gap(GapCause::EarlierValues),
+                (false, false) => {}
             }
             running.outlet.log_gaps(self.state);
         }

@@ -40,7 +40,7 @@ impl Sending<'_> {
     pub(super) fn send_notice(&mut self) {
         let running = &mut *self.running;
         let gaps = &running.outlet.gaps;
-        let cause = gap_cause(gaps).or_else(|| running.stopped.clone());
+        let cause = gap_cause(gaps, &running.outlet.refusals).or_else(|| running.stopped.clone());
         // Until its first check has ended, a forward does not know that it has no gap.
         let is_quiet = cause.is_none() && gaps.goal == Some(Goal::Check);
         let state = (cause, is_repairing(gaps));

@@ -17,6 +17,7 @@ use crate::migrate;
 use crate::serving::forward::backlog::Backlog;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::named;
+use crate::serving::forward::refusals::Refusals;
 use crate::state::State;
 use crate::state::head::Head;
 
@@ -41,7 +42,11 @@ pub(crate) struct Outlet {
     pub(super) held_after: Option<u64>,
     /// The place of a forward's store among several shards. `None`: the store is not sharded.
     pub(super) shard: Option<Shard>,
+    /// Whether a forward begins without the present values.
+    pub(super) starts_now: bool,
     pub(super) backlog: Backlog,
+    /// The newest refusals. They are valid only while this process sends.
+    pub(super) refusals: Refusals,
     /// The newest gaps. They are valid only while this process sends.
     pub(super) gaps: Gaps,
     /// The gaps recorded in head.
@@ -66,6 +71,8 @@ impl Outlet {
             is_paused: false,
             held_after: None,
             shard: None,
+            starts_now: false,
+            refusals: Refusals::default(),
             backlog: Backlog::new(id, bytes_max as u64),
             gaps: Gaps::default(),
             logged_gaps: Gaps::default(),
@@ -97,6 +104,15 @@ impl Outlet {
         self.decode_gaps(head).unwrap_or_default()
     }
 
+    /// Returns the id under which the log stores the refusals of the outlet with this id.
+    pub(super) fn refusals_id(id: ForwardId) -> ForwardId {
+        named("dhlrs refusals 1", id)
+    }
+
+    pub(super) fn refusals_in(&self, head: &Head) -> Refusals {
+        Refusals::logged(Self::refusals_id(self.id), head)
+    }
+
     fn decode_gaps(&self, head: &Head) -> Result<Gaps, StoreError> {
         let cursor = head.topics.get(&self.gaps_id);
         cursor.map_or(Ok(Gaps::default()), migrate::decode_gaps)
@@ -113,7 +129,9 @@ impl Outlet {
             Gaps::default()
         });
         self.follow(head);
+        self.refusals.mark_unlogged();
         if first_time {
+            self.refusals = self.refusals_in(head);
             self.gaps = self.logged_gaps;
             self.backlog.note_inherited();
         }
@@ -152,7 +170,16 @@ impl Outlet {
         }
     }
 
+    /// Opens a gap for the refused changes that cannot be retried. An open gap covers them, and a first copy finds them.
+    pub(super) fn note_lost_refusals(&mut self) {
+        if std::mem::take(&mut self.refusals.has_lost) && self.gaps.open.is_none() {
+            self.open_gap(GapCause::Refused);
+        }
+    }
+
     pub(super) fn log_gaps(&mut self, state: &mut State) {
+        self.note_lost_refusals();
+        self.refusals.log(|| Self::refusals_id(self.id), state);
         if self.gaps != self.logged_gaps {
             self.logged_gaps = self.gaps;
             state.log_and_replay(Record::Topic {
@@ -184,9 +211,15 @@ impl Outlet {
         // A restored source that is empty must not clear a restored target.
         let cause = match (self.gaps.open, cause) {
             (Some(source @ GapCause::RestoredSource), GapCause::RestoredTarget) => source,
+            // The first copy would close the earlier gap too.
+            (Some(earlier), GapCause::EarlierValues) => earlier,
             _ => cause,
         };
-        if self.gaps.open.replace(cause) != Some(cause) {
+        // A retry could put older values in place of the target's.
+        if cause == GapCause::RestoredSource {
+            self.refusals.clear();
+        }
+        if self.gaps.open.replace(cause) != Some(cause) && cause != GapCause::EarlierValues {
             self.warnings
                 .push(format!("{}: {}", self.name(), describe(cause)));
         }
@@ -259,12 +292,11 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
             "the source was restored, and the target may have later changes"
         }
         GapCause::Files => "records have arrived without their attached files",
-        GapCause::Interrupted => {
+        GapCause::Interrupted | GapCause::Resumed => {
             "the source has run without this forward, which has started afresh"
         }
-        GapCause::EarlierValues => {
-            "the source had values before this forward began, which were not sent"
-        }
-        GapCause::Refused => "the target has refused changes",
+        GapCause::EarlierValues => "the first copy of the source's values is not complete",
+        GapCause::Differs => "the target had other values when this forward began, and keeps them",
+        GapCause::Refused => "the target has refused changes that are not retried",
     }
 }

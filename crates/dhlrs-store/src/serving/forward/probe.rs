@@ -26,6 +26,8 @@ pub(super) struct Probes {
     passed: Option<SessionId>,
     /// Whether this store's own history was checked. It can go back only before a run begins.
     has_checked_source: bool,
+    /// Whether a comparison waits for the answer to a probe.
+    pub(super) is_awaited: bool,
 }
 
 impl Sending<'_> {
@@ -47,6 +49,14 @@ impl Sending<'_> {
             self.probe();
         }
         has_passed
+    }
+
+    /// Makes sure that a loss is found before a comparison writes, if that comparison would not repair the loss.
+    pub(super) fn probe_for_comparison(&mut self) {
+        if self.can_have_lost() {
+            self.running.probes.is_awaited = true;
+            self.probe();
+        }
     }
 
     /// A store in memory has no past with its target until the target has answered.
@@ -80,6 +90,7 @@ impl Sending<'_> {
         let is_awaited = is_pending && probes.passed != session;
         match result {
             Ok(Reply::Probed(answer)) if self.state.is_open() => {
+                probes.is_awaited = false;
                 if is_pending {
                     probes.passed = session;
                 }

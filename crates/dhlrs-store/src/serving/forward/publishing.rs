@@ -408,9 +408,9 @@ impl Forwarding<'_> {
     /// notices if the forward is configured again.
     pub(super) fn unknown_topics(&self) -> Vec<ForwardId> {
         let is_configured = |id: &ForwardId| {
-            self.forwards
-                .outlets()
-                .any(|outlet| outlet.id == *id || outlet.gaps_id == *id)
+            self.forwards.outlets().any(|outlet| {
+                [outlet.id, outlet.gaps_id, Outlet::refusals_id(outlet.id)].contains(id)
+            })
         };
         // The cursor of a real topic does not decode as gaps.
         let is_of_forward = |cursor: &TopicCursor| {

@@ -12,19 +12,36 @@ use crate::serving::forward::comparison::{Comparison, Outcome, Task};
 use crate::serving::forward::content::is_empty;
 use crate::serving::forward::outlet::{FOREIGN, describe};
 use crate::serving::forward::probe::PROBE_MS;
-use crate::serving::forward::sender::{Sending, is_passing};
+use crate::serving::forward::sender::Sending;
+use crate::serving::forward::window::QUICK_MS_MAX;
 
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
 /// If a target keeps requesting already answered messages for this many ms, it is assumed to have been restored from a
 /// backup. The delay is needed because a deposed leader briefly makes such requests too.
 const BEHIND_MS_MAX: u64 = 15_000;
+/// The pause after a retry of refused changes is at least this many times as long as the retry, to spare a slow link.
+const RETRY_PAUSE_FACTOR: u64 = 20;
+/// The timeout of a comparison's requests doubles at most this many times.
+const TIMEOUTS_MAX: u32 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct Mending {
     comparison: Option<Comparison>,
     /// The request of the comparison that is in flight.
     errand: Option<ErrandId>,
+    /// Monotonic time in ms at which the comparison has sent its last request.
+    asked_ms: u64,
+    /// Monotonic time in ms at which the comparison has asked for its session.
+    opened_ms: u64,
+    /// The number of times that a comparison's requests have timed out since its last quick write. Each doubles the timeout.
+    pub(super) timeouts: u32,
+    /// Monotonic time in ms of the next retry of refused changes. `None`: a retry is due, if there are such changes.
+    retry_at_ms: Option<u64>,
+    /// Monotonic time in ms before which no change of a refused record causes a retry.
+    retry_from_ms: u64,
+    /// The length of the last pause between retries, in ms. 0: no refused change is left.
+    retry_pause_ms: u64,
     /// Monotonic time in ms before which no comparison begins. `None`: a comparison may begin now.
     rests_until_ms: Option<u64>,
     /// The length of the last pause between comparisons, in ms.
@@ -58,12 +75,32 @@ impl Mending {
 
     /// Schedules a probe no later than this monotonic time, because the target may have changed.
     pub(super) fn probe_by(&mut self, at_ms: u64) {
-        for timer in [&mut self.probe_at_ms, &mut self.rests_until_ms]
-            .into_iter()
-            .flatten()
+        // The request in flight may be lost, and has a long timeout.
+        if std::mem::take(&mut self.timeouts) > 0 {
+            self.errand = None;
+        }
+        for timer in [
+            &mut self.probe_at_ms,
+            &mut self.rests_until_ms,
+            &mut self.retry_at_ms,
+        ]
+        .into_iter()
+        .flatten()
         {
             *timer = at_ms.min(*timer);
         }
+    }
+
+    /// Schedules a retry of the refused changes soon, because their records have changed.
+    pub(super) fn hasten_retry(&mut self, now_ms: u64) {
+        let at_ms = self.retry_from_ms.max(now_ms + COMPARISON_RETRY_MS);
+        self.retry_at_ms = Some(self.retry_at_ms.map_or(at_ms, |own| own.min(at_ms)));
+    }
+
+    fn pause_retries(&mut self, now_ms: u64) {
+        self.retry_pause_ms = (self.retry_pause_ms * 2).clamp(COMPARISON_RETRY_MS, PROBE_MS);
+        self.retry_from_ms = now_ms + now_ms.saturating_sub(self.opened_ms) * RETRY_PAUSE_FACTOR;
+        self.retry_at_ms = Some(self.retry_from_ms.max(now_ms + self.retry_pause_ms));
     }
 
     /// Lets a postponed comparison begin, because the target answers. A late first check could take this store's own data for
@@ -74,6 +111,7 @@ impl Mending {
 
     pub(super) fn tick(&mut self, now_ms: u64) {
         self.probe_at_ms.take_if(|at_ms| *at_ms <= now_ms);
+        self.retry_at_ms.take_if(|at_ms| *at_ms <= now_ms);
         self.rests_until_ms.take_if(|at_ms| *at_ms <= now_ms);
     }
 
@@ -81,6 +119,7 @@ impl Mending {
         self.probe_at_ms
             .into_iter()
             .chain(self.rests_until_ms)
+            .chain(self.retry_at_ms)
             .min()
     }
 }
@@ -99,10 +138,28 @@ impl Sending<'_> {
         let may_begin = running.mending.comparison.is_none()
             && running.mending.rests_until_ms.is_none()
             && published.revision >= cursor.revision;
-        let Some(goal) = running.outlet.gaps.goal.filter(|_| may_begin) else {
-            return;
+        let outlet = &running.outlet;
+        let is_retry_due =
+            running.mending.retry_at_ms.is_none() && !outlet.refusals.paths.is_empty();
+        let task = match outlet.gaps.goal {
+            _ if !may_begin => return,
+            None if outlet.held_after.is_some() => return,
+            None | Some(Goal::Check) if outlet.gaps.awaits_first_copy() => Task::Fill,
+            None | Some(Goal::Check) if is_retry_due => Task::Retry,
+            None => return,
+            Some(Goal::Check) => Task::Check,
+            // A source that has written to the target before its restore has emptied itself, unless it comes from a backup.
+            Some(Goal::Automatic)
+                if (outlet.gaps.open != Some(GapCause::RestoredTarget)
+                    || self.state.head.was_restored())
+                    && is_empty(&running.forward, &published.tree) =>
+            {
+                Task::Check
+            }
+            Some(_) if outlet.mode == ForwardMode::Exact => Task::MakeEqual,
+            Some(_) => Task::SendValues,
         };
-        if self.setting.is_incomplete != Some(false) {
+        if task != Task::Retry && self.setting.is_incomplete != Some(false) {
             let rest_ms = self
                 .setting
                 .is_incomplete
@@ -110,23 +167,11 @@ impl Sending<'_> {
             running.mending.rests_until_ms = Some(self.now.monotonic_ms + rest_ms);
             return;
         }
-        let task = match goal {
-            Goal::Check => Task::Check,
-            // A source that has written to the target before its restore has emptied itself, unless it comes from a backup.
-            Goal::Automatic
-                if (running.outlet.gaps.open != Some(GapCause::RestoredTarget)
-                    || self.state.head.was_restored())
-                    && is_empty(&running.forward, &published.tree) =>
-            {
-                Task::Check
-            }
-            _ if running.outlet.mode == ForwardMode::Exact => Task::MakeEqual,
-            _ => Task::SendValues,
-        };
         let tree = published.tree.clone();
         running.mending.comparison = Some(Comparison::new(
             task,
             &running.forward,
+            outlet,
             tree,
             published.revision,
         ));
@@ -151,6 +196,9 @@ impl Sending<'_> {
                 true => Some(Goal::Automatic),
                 false => outlet.gaps.goal.filter(|goal| *goal != Goal::Automatic),
             };
+        }
+        if outlet.starts_now {
+            (outlet.gaps.open).take_if(|cause| *cause == GapCause::EarlierValues);
         }
         if outlet.mode == ForwardMode::Keep {
             outlet.gaps.goal.take_if(|goal| *goal == Goal::Check);
@@ -194,7 +242,10 @@ impl Sending<'_> {
             return false;
         };
         let revision = comparison.revision;
+        let is_partial = matches!(comparison.task, Task::Fill | Task::Retry);
         if running.mending.errand.is_some()
+            || running.mending.rests_until_ms.is_some()
+            || is_partial && comparison.session().is_some() && running.probes.is_awaited
             || first <= revision
             || self.state.synced_revision() < revision
         {
@@ -202,6 +253,13 @@ impl Sending<'_> {
         }
         let mut request = comparison.request(self.now, running.copy_id, &running.outlet);
         let is_free = !comparison.holds_messages();
+        running.mending.asked_ms = self.now.monotonic_ms;
+        if comparison.is_opening() {
+            running.mending.opened_ms = self.now.monotonic_ms;
+            if is_partial {
+                self.probe_for_comparison();
+            }
+        }
         if let Request::Write(intent) = &mut request {
             self.announce(intent);
         }
@@ -221,20 +279,23 @@ impl Sending<'_> {
             Ok(Reply::Written(written)) => Some(written.revision),
             _ => None,
         };
+        if revision.is_some() && self.now.monotonic_ms <= mending.asked_ms + QUICK_MS_MAX {
+            mending.timeouts = 0;
+            comparison.widen();
+        } else if matches!(&result, Err(refusal) if refusal.kind() == RefusalKind::Timeout) {
+            mending.timeouts = TIMEOUTS_MAX.min(mending.timeouts + 1);
+        }
         let task = comparison.task;
-        match comparison.take_answer(result, &self.state.published.tree) {
+        match comparison.take_answer(
+            result,
+            &self.state.published.tree,
+            &self.running.outlet.refusals,
+        ) {
             Outcome::Retry(refusal) => return self.running.pause(self.now, Some(refusal)),
-            // A key without read permission cannot run the check.
-            Outcome::Failed(refusal)
-                if self.running.outlet.gaps.goal == Some(Goal::Check)
-                    && (refusal.kind() == RefusalKind::Denied || !is_passing(refusal.kind())) =>
-            {
-                self.end_comparison(task, None);
-            }
             Outcome::Failed(refusal) => return self.postpone_comparison(task, refusal),
-            Outcome::Continues => {}
-            Outcome::Differs(detail) => self.end_comparison(task, Some(detail)),
-            Outcome::Done => self.end_comparison(task, None),
+            Outcome::Continues => self.running.mending.failure = None,
+            Outcome::Checked(foreign) => self.end_check(task, foreign),
+            Outcome::Done => self.end_writing(),
         }
         if task != Task::Check {
             self.running.note_success();
@@ -242,16 +303,22 @@ impl Sending<'_> {
         if let Some(revision) = revision {
             // A repair's session cannot outlive the target's incarnation, so the incarnation that answered receives all
             // values of the repair.
-            self.running.outlet.gaps.target = None;
-            self.running.probes.seen = Some(revision);
-            self.running.outlet.gaps.seen = Some(revision);
+            if matches!(task, Task::SendValues | Task::MakeEqual) {
+                self.running.outlet.gaps.target = None;
+                self.running.probes.seen = Some(revision);
+            }
             self.note_target(revision);
+            self.running.outlet.gaps.seen = self.running.seen();
         }
     }
 
     fn postpone_comparison(&mut self, task: Task, refusal: Refusal) {
         let mending = &mut self.running.mending;
-        mending.cancel();
+        match &mut mending.comparison {
+            // The first copy keeps its tree, so that no later change arrives before its record.
+            Some(comparison) if task == Task::Fill => comparison.rewind(),
+            _ => mending.cancel(),
+        }
         mending.rest_ms = match refusal.kind() {
             RefusalKind::Timeout => (mending.rest_ms * 2).clamp(COMPARISON_RETRY_MS, PROBE_MS),
             _ => COMPARISON_RETRY_MS,
@@ -260,37 +327,69 @@ impl Sending<'_> {
         mending.failure = (task != Task::Check).then_some(refusal);
     }
 
-    fn end_comparison(&mut self, task: Task, difference: Option<String>) {
-        let comparison = self.running.mending.comparison.as_ref();
-        // The counters of the forward's session would not reveal that the target has lost the repair. A later session does.
-        if let Some(repair) = comparison.filter(|_| task != Task::Check) {
-            self.running.inherited_upto = Some(repair.revision);
+    fn end_check(&mut self, task: Task, foreign: Option<String>) {
+        if task == Task::Check {
+            self.running.mending.cancel();
+            self.running.mending.timeouts = 0;
         }
-        if let Some(session) = comparison.and_then(Comparison::session) {
-            self.ask(Errand::Comparison, Request::CloseSession { session });
-        }
-        self.running.mending.cancel();
         let outlet = &mut self.running.outlet;
-        if outlet.gaps.goal.take() != Some(Goal::Check) {
+        if outlet.gaps.goal.take() != Some(Goal::Check) && task == Task::Check {
             outlet.gaps.open = None;
         }
-        match task {
-            Task::SendValues => outlet.gaps.foreign.keep(),
-            Task::Check | Task::MakeEqual => outlet.gaps.foreign = Foreign::Absent,
+        outlet.gaps.foreign = Foreign::Absent;
+        if let Some(path) = foreign {
+            outlet.gaps.foreign = Foreign::Reported;
+            let warning = format!("{}: {FOREIGN}: {path}", outlet.name());
+            self.out.push(Output::Warning(warning));
         }
-        if let Some(detail) = difference {
-            let cause = if task == Task::Check {
-                outlet.gaps.foreign = Foreign::Reported;
-                FOREIGN
-            } else {
-                outlet.gaps.open = Some(GapCause::Refused);
-                describe(GapCause::Refused)
-            };
-            self.out.push(Output::Warning(format!(
-                "{}: {cause}: {detail}",
-                outlet.name()
-            )));
+        outlet.plan_repair();
+    }
+
+    fn end_writing(&mut self) {
+        let Some(comparison) = self.running.mending.comparison.take() else {
+            return;
+        };
+        // The counters of the forward's session would not reveal that the target has lost the repair. A later session does.
+        self.running.inherited_upto = Some(comparison.revision);
+        if let Some(session) = comparison.session() {
+            self.ask(Errand::Comparison, Request::CloseSession { session });
         }
+        let mending = &mut self.running.mending;
+        let outlet = &mut self.running.outlet;
+        mending.cancel();
+        mending.timeouts = 0;
+        let gaps = &mut outlet.gaps;
+        match (comparison.task, gaps.open) {
+            (Task::Fill, Some(GapCause::EarlierValues)) => gaps.open = None,
+            (Task::Fill, Some(GapCause::Resumed)) => gaps.open = Some(GapCause::Interrupted),
+            (Task::Check | Task::Fill | Task::Retry, _) => {}
+            (Task::SendValues | Task::MakeEqual, _) => {
+                gaps.goal = None;
+                gaps.open = None;
+                gaps.foreign.keep();
+            }
+        }
+        if comparison.task == Task::MakeEqual {
+            gaps.foreign = Foreign::Absent;
+        }
+        if let Some(difference) = comparison.difference {
+            gaps.open.get_or_insert(GapCause::Differs);
+            let cause = describe(GapCause::Differs);
+            let warning = format!("{}: {cause}: {difference}", outlet.name());
+            self.out.push(Output::Warning(warning));
+        }
+        outlet
+            .refusals
+            .replace(&comparison.tried, comparison.refusals);
+        if outlet.refusals.paths.is_empty() {
+            mending.retry_pause_ms = 0;
+        } else if comparison.task == Task::Retry {
+            mending.pause_retries(self.now.monotonic_ms);
+        } else {
+            mending.hasten_retry(self.now.monotonic_ms);
+        }
+        // The notice that follows must not report a whole copy while lost refusals await their gap.
+        outlet.note_lost_refusals();
         outlet.plan_repair();
     }
 }

@@ -9,6 +9,7 @@ use crate::durable::gap::{Foreign, Gaps, Goal};
 use crate::serving::forward::forward_state::Running;
 use crate::serving::forward::lifecycle::UNSAVED_OUTLET;
 use crate::serving::forward::outlet::{FOREIGN, Outlet, describe};
+use crate::serving::forward::refusals::Refusals;
 use crate::serving::forward::spooling::failure_text;
 use crate::serving::forward::{Duty, Forwards, reported_gaps};
 use crate::state::head::Head;
@@ -125,7 +126,7 @@ impl Forwards {
 
     fn gap_problem(&self, outlet: &Outlet, kind: ProblemKind, head: &Head) -> Option<Problem> {
         let gaps = outlet.gaps_in(head);
-        let cause = gap_cause(&gaps)?;
+        let cause = gap_cause(&gaps, &outlet.refusals_in(head))?;
         let store = self.sender.store();
         let repair = format!("`dhlrs forward repair //{store}`");
         let dismiss = format!("`dhlrs forward dismiss //{store}`");
@@ -136,8 +137,12 @@ impl Forwards {
             )
         } else if kind == ProblemKind::TopicGap {
             format!("The current values are published to the topic; {dismiss} clears this problem")
+        } else if gaps.awaits_first_copy() {
+            "The present values are sent as soon as the target answers".to_owned()
         } else if is_repairing(&gaps) {
             "No action is needed: a repair will run once the queued changes are sent".to_owned()
+        } else if gaps.open.is_none() && gaps.foreign != Foreign::Reported {
+            format!("Correct the data or the target, or give the changes up with {dismiss}")
         } else if is_exact {
             format!(
                 "{repair} makes the target match this store, and removes all other data there; {dismiss} leaves the target unchanged"
@@ -183,21 +188,23 @@ fn report(now: Time, outlet: &Outlet, waiting: Amount, head: &Head) -> BacklogRe
     report.bytes_max = outlet.backlog.bytes_max();
     report.age_ms = (waiting.first_ms > 0).then(|| now.wall_ms.saturating_sub(waiting.first_ms));
     report.given_up = gaps.given_up;
-    report.has_gap = gaps.open.is_some() || gaps.foreign == Foreign::Reported;
+    report.has_gap = gap_cause(&gaps, &outlet.refusals_in(head)).is_some();
     report.is_repairing = is_repairing(&gaps);
     report
 }
 
 /// Describes a gap. `None`: there is none.
-pub(super) fn gap_cause(gaps: &Gaps) -> Option<String> {
-    let has_foreign = gaps.foreign == Foreign::Reported;
-    match gaps.open.map(describe) {
-        Some(cause) if has_foreign => Some(format!("{cause}. Also, {FOREIGN}")),
-        Some(cause) => Some(cause.to_owned()),
-        None => has_foreign.then(|| FOREIGN.to_owned()),
-    }
+pub(super) fn gap_cause(gaps: &Gaps, refusals: &Refusals) -> Option<String> {
+    let refused = refusals.describe();
+    let causes = [
+        gaps.open.map(describe),
+        (gaps.foreign == Foreign::Reported).then_some(FOREIGN),
+        refused.as_deref(),
+    ];
+    let causes = Vec::from_iter(causes.into_iter().flatten());
+    (!causes.is_empty()).then(|| causes.join(". Also, "))
 }
 
 pub(super) const fn is_repairing(gaps: &Gaps) -> bool {
-    matches!(gaps.goal, Some(Goal::Automatic | Goal::Requested))
+    matches!(gaps.goal, Some(Goal::Automatic | Goal::Requested)) || gaps.awaits_first_copy()
 }

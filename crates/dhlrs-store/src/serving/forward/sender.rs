@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use dhlrs_bag::GuardedEdit;
 use dhlrs_clock::Time;
 use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request};
 
-use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
 use crate::durable::gap::GapCause;
 use crate::durable::record::Record;
@@ -278,7 +278,8 @@ impl Sending<'_> {
                 // edits. The target refuses the empty message, and accepts the following messages.
                 RefusalKind::TooLarge if !flight.message.edits.is_empty() => {
                     warn(format!("a change cannot be forwarded to {to}: {refusal}"));
-                    return flight.message.edits.clear();
+                    let edits = std::mem::take(&mut flight.message.edits);
+                    return self.note_refused(&edits, &result);
                 }
                 _ => {
                     if !flight.message.edits.is_empty() {
@@ -289,8 +290,9 @@ impl Sending<'_> {
             },
         };
         flight.answered = true;
-        if refused > 0 && self.running.outlet.mode == ForwardMode::Exact {
-            self.running.outlet.open_gap(GapCause::Refused);
+        if refused > 0 || self.running.outlet.refusals.concerns(&flight.message.edits) {
+            let edits = flight.message.edits.clone();
+            self.note_refused(if refused > 0 { &edits } else { &[] }, &result);
         }
         if let Ok(Reply::Written(written)) = result {
             self.note_target(written.revision);
@@ -299,6 +301,16 @@ impl Sending<'_> {
         self.running.advance(self.now, &cursor, refused);
         if self.running.unlogged >= CURSOR_MESSAGES {
             self.running.log_cursor(self.state);
+        }
+    }
+
+    /// Keeps the paths of refused edits, and lets the next retry come soon.
+    fn note_refused(&mut self, edits: &[GuardedEdit], answer: &Answer) {
+        let outlet = &mut self.running.outlet;
+        if self.setting.reports_gaps && outlet.gaps.open != Some(GapCause::Refused) {
+            outlet.refusals.add(edits, answer);
+            outlet.note_lost_refusals();
+            self.running.mending.hasten_retry(self.now.monotonic_ms);
         }
     }
 

@@ -18,7 +18,7 @@ const FORWARD_FLIGHT_BYTES_MAX: u64 = 2 << 20;
 const MESSAGE_BYTES_MIN: u64 = 128;
 /// An answer within this many ms widens the window, and a slower answer narrows it. This avoids timeouts on a slow
 /// link.
-const QUICK_MS_MAX: u64 = 2_500;
+pub(super) const QUICK_MS_MAX: u64 = 2_500;
 /// The factor by which the window grows in one round trip at most.
 const GROWTH_MAX: u64 = 8;
 /// Beyond this many bytes, the window grows only while messages do not queue on the link.

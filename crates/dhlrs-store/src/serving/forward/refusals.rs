@@ -1,0 +1,175 @@
+//! The paths at which the target of a forward has refused changes. A comparison retries them with their latest content.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::{Answer, REFUSED_PATHS_MAX, RefusalKind, Reply};
+use serde::{Deserialize, Serialize};
+
+use crate::durable::cursor::ForwardId;
+use crate::durable::gap::{from_cursor, to_cursor};
+use crate::durable::record::Record;
+use crate::serving::forward::echo::written_path;
+use crate::state::State;
+use crate::state::head::Head;
+
+/// How a subtree is sent. Each variant includes the effect of the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Resend {
+    /// The target writes only the data that it lacks.
+    Lacking,
+    Values,
+    /// The subtree is removed first.
+    Whole,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Refusals {
+    /// The tops of the refused subtrees, as paths of the target.
+    pub(super) paths: BTreeMap<Path<'static>, Resend>,
+    /// The message of the refusal that has last added a path.
+    reason: String,
+    /// Whether refused changes cannot be retried, and no gap says so yet.
+    pub(super) has_lost: bool,
+    is_unlogged: bool,
+}
+
+type Stored = (Vec<(String, Resend)>, String);
+
+impl Refusals {
+    /// Reads the logged refusals.
+    pub(super) fn logged(id: ForwardId, head: &Head) -> Self {
+        let stored = head.topics.get(&id).map(from_cursor::<Stored>);
+        let has_lost = matches!(stored, Some(Err(_)));
+        let (paths, reason) = stored.and_then(Result::ok).unwrap_or_default();
+        let parsed =
+            |(text, resend): (String, _)| Some((Path::parse(&text).ok()?.into_owned(), resend));
+        Self {
+            paths: paths.into_iter().filter_map(parsed).collect(),
+            reason,
+            has_lost,
+            is_unlogged: has_lost,
+        }
+    }
+
+    /// Logs the refusals if they have changed.
+    pub(super) fn log(&mut self, id: impl FnOnce() -> ForwardId, state: &mut State) {
+        if !std::mem::take(&mut self.is_unlogged) {
+            return;
+        }
+        let publication = id();
+        let paths = self.paths.iter();
+        let paths = paths.map(|(path, resend)| (path.to_string(), *resend));
+        let stored: Stored = (paths.collect(), self.reason.clone());
+        let cursor = (!self.paths.is_empty()).then(|| to_cursor(&stored));
+        if cursor.as_ref() != state.head.topics.get(&publication) {
+            state.log_and_replay(cursor.map_or(Record::TopicEnded { publication }, |cursor| {
+                Record::Topic {
+                    publication,
+                    cursor,
+                }
+            }));
+        }
+    }
+
+    /// Lets the refusals be logged again, after a failed sync.
+    pub(super) const fn mark_unlogged(&mut self) {
+        self.is_unlogged = true;
+    }
+
+    /// Adds the edits of a message that its answer refuses. If the answer names no paths, those are all edits.
+    pub(super) fn add(&mut self, edits: &[GuardedEdit], answer: &Answer) {
+        let (named, refusal) = match answer {
+            Ok(Reply::Written(written)) => (&written.refused[..], written.refusals.last()),
+            // A retry has a new cause, so it would restart the loop.
+            Err(refusal) if refusal.kind() != RefusalKind::Loop => (&[][..], Some(refusal)),
+            _ => return,
+        };
+        let reason = refusal.map_or_else(String::new, |own| own.without_edit().to_string());
+        let named = Vec::from_iter(named.iter().filter_map(|text| Path::parse(text).ok()));
+        for edit in edits {
+            let path = written_path(&edit.edit);
+            if let Some(resend) = resend(edit)
+                && (named.is_empty() || named.iter().any(|top| path.starts_with(top)))
+            {
+                self.insert(path.into_owned(), resend, &reason);
+            }
+        }
+    }
+
+    /// Applies the result of a comparison, which has sent the paths `tried`, and has got the refusals `again`.
+    pub(super) fn replace(&mut self, tried: &Self, again: Self) {
+        self.is_unlogged = true;
+        self.paths
+            .retain(|path, resend| tried.paths.get(path) != Some(&*resend));
+        for (path, resend) in again.paths {
+            self.insert(path, resend, &again.reason);
+        }
+        self.has_lost |= again.has_lost;
+    }
+
+    fn insert(&mut self, path: Path<'static>, resend: Resend, reason: &str) {
+        let covers = |(top, own): (&Path<'_>, &Resend)| *own >= resend && path.starts_with(top);
+        if self.has_lost || self.paths.iter().any(covers) {
+            return;
+        }
+        self.is_unlogged = true;
+        reason.clone_into(&mut self.reason);
+        self.paths.insert(path, resend);
+        if self.paths.len() > REFUSED_PATHS_MAX {
+            self.clear();
+            self.has_lost = true;
+        }
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.is_unlogged = true;
+        self.paths.clear();
+    }
+
+    /// Whether an edit writes at, below or above a refused path.
+    pub(super) fn concerns(&self, edits: &[GuardedEdit]) -> bool {
+        let mut written = edits.iter().map(|edit| written_path(&edit.edit));
+        !self.paths.is_empty()
+            && written.any(|path| {
+                (self.paths.keys()).any(|top| path.starts_with(top) || top.starts_with(&path))
+            })
+    }
+
+    /// Describes the refusals for people. `None`: there are none.
+    pub(super) fn describe(&self) -> Option<String> {
+        let first = self.paths.keys().next()?;
+        let others = match self.paths.len() - 1 {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        let colon = if self.reason.is_empty() { "" } else { ": " };
+        Some(format!(
+            "the source retries the changes that the target has refused at `{first}`{others}{colon}{}",
+            self.reason
+        ))
+    }
+}
+
+/// Returns how a refused edit is retried. `None`: the edit only places a bag node among its siblings.
+fn resend(guarded: &GuardedEdit) -> Option<Resend> {
+    Some(match &guarded.edit {
+        Edit::Move { .. } => return None,
+        _ if guarded.precondition == Some(Precondition::Missing) => Resend::Lacking,
+        Edit::Remove { .. }
+        | Edit::Clear { .. }
+        | Edit::Set {
+            content: Some(Content::Branch(_)),
+            ..
+        } => Resend::Whole,
+        // A Null removes an attribute, which the values of a bag would not do.
+        Edit::Merge { branch, .. }
+            if let [row] = branch.rows()
+                && row.attributes.iter().any(|(_, own)| *own == Value::Null) =>
+        {
+            Resend::Whole
+        }
+        _ => Resend::Values,
+    })
+}
