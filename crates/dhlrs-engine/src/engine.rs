@@ -37,6 +37,9 @@ use crate::requests::{Requests, Router};
 use crate::stores::Stores;
 use crate::stores::budget::MemoryReport;
 
+/// The interval in ms at which a node with forwards looks for changes of its problems.
+const PROBLEMS_MS: u64 = 5_000;
+
 /// One whole process as a state machine without IO.
 ///
 /// [`step`](Self::step) takes an input at the time `now` and appends the resulting outputs. The same inputs produce
@@ -53,6 +56,9 @@ pub struct Engine {
     blobs: Blobs,
     replication: Replication,
     reports: DriverReports,
+    /// Monotonic time in ms at which the forwards next get the node's problems. 0: the node is starting. `None`: it has no
+    /// forward.
+    problems_at_ms: Option<u64>,
 }
 
 impl Engine {
@@ -70,6 +76,7 @@ impl Engine {
             blobs: Blobs::default(),
             replication: Replication::default(),
             reports: DriverReports::default(),
+            problems_at_ms: None,
             config,
         }
     }
@@ -93,6 +100,16 @@ impl Engine {
             replication: &mut self.replication,
             reports: &self.reports,
         };
+        if matches!(input, Input::Tick)
+            && let Some(at_ms) = self
+                .problems_at_ms
+                .filter(|at_ms| *at_ms <= now.monotonic_ms)
+        {
+            self.problems_at_ms = Some(now.monotonic_ms + PROBLEMS_MS);
+            if at_ms > 0 {
+                step.share_problems();
+            }
+        }
         step.run(input, turn);
     }
 
@@ -116,6 +133,7 @@ impl Engine {
             self.cluster.next_wake_ms(),
             self.stores.next_wake_ms(),
             self.replication.roster.save_ms,
+            self.problems_at_ms,
         ];
         due.into_iter().flatten().min()
     }
@@ -389,6 +407,9 @@ impl Engine {
     }
 
     fn add_store(&mut self, store: Store) {
+        if !store.status().forwards.is_empty() {
+            self.problems_at_ms.get_or_insert(0);
+        }
         self.replication.add_store(store.address().store().clone());
         self.stores.add(store);
     }

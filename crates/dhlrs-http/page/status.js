@@ -42,6 +42,7 @@ export function renderStatus({ status, samples, hasPlaces }) {
     status.topics.length > 0 && card("Topics", topics(status.topics)),
     stores.some((store) => store.forwards.length > 0) && card("Forwards", forwards(stores)),
     stores.some((store) => store.backlogs?.length > 0) && card("Backlogs", backlogs(having("backlogs"))),
+    stores.some((store) => store.sources) && card("Sources", sources(having("sources"))),
   );
 }
 
@@ -213,5 +214,13 @@ function backlogs(stores) {
     store.backlogs.map((/** @type {Json} */ backlog) => [
       store.name, backlog.pattern, backlog.target, numberOf(backlog.changes), sizeOf(backlog.bytes), sizeOf(backlog.bytes_max),
       durationOf(backlog.age_ms), numberOf(backlog.given_up), backlog.repairing ? "repairing" : backlog.gap ? "yes" : "no",
+    ])));
+}
+
+/** @param {Json[]} stores */
+function sources(stores) {
+  return table(["Store", "Source", "Target", "#Last heard", "Silent", "Problems"], stores.flatMap((store) =>
+    store.sources.map((/** @type {Json} */ source) => [
+      store.name, source.source, source.target, durationOf(source.heard_age_ms), source.silent ? "yes" : "no", source.problems.join(", "),
     ])));
 }

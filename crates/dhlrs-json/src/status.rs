@@ -4,7 +4,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    BacklogReport, IndexReport, MessageCounts, PartPhase, Status, StoreStatus, TopicStatus,
+    BacklogReport, IndexReport, MessageCounts, PartPhase, SourceReport, Status, StoreStatus,
+    TopicStatus,
 };
 use serde_json::{Value as Json, json};
 
@@ -106,6 +107,9 @@ fn detailed_store(status: &Status, own: &StoreStatus) -> Json {
     if own.phase != PartPhase::Starting && (has_topic || !own.forwards.is_empty()) {
         row["backlogs"] = own.backlogs.iter().map(backlog_value).collect();
     }
+    if !own.sources.is_empty() {
+        row["sources"] = own.sources.iter().map(source_value).collect();
+    }
     if let Some(start) = own.history {
         row["history"] = json!({ "revision": start.revision, "since": time_text(start.wall_ms) });
     }
@@ -163,6 +167,13 @@ fn members<'a>(status: &'a Status, cluster: &str) -> impl Iterator<Item = &'a st
         .chain(connected.map(|peer| &peer.node))
         .filter(is_member)
         .map(NodeName::as_str)
+}
+
+fn source_value(source: &SourceReport) -> Json {
+    json!({
+        "source": source.source, "target": source.target, "heard_age_ms": source.heard_age_ms,
+        "silent": source.is_silent, "has_problems": !source.problems.is_empty(), "problems": source.problems,
+    })
 }
 
 fn index_value(index: &IndexReport) -> Json {

@@ -64,7 +64,7 @@ pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::missing::MissingAttachmentsBuilder;
 pub use api::attachments::presence::HasAttachmentBuilder;
 pub use api::attachments::prune::PruneAttachmentsBuilder;
-pub use api::backlogs::BacklogsBuilder;
+pub use api::backlogs::{BacklogsBuilder, SourcesBuilder};
 pub use api::change_log::{ChangeLog, ChangeLogBuilder, ChangeLogPages};
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]

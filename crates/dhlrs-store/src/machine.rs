@@ -1,5 +1,6 @@
 //! The store as one state machine: it takes requests, and returns answers and changes.
 
+mod archive;
 mod attributions;
 mod backlogs;
 mod capacity;

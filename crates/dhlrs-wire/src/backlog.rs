@@ -1,12 +1,13 @@
 //! The backlogs of forwards and publications: their reports, and the actions on their gaps.
 
+use dhlrs_codec::bounded_vec;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
-use crate::{Incarnation, Revision, text};
+use crate::{Incarnation, ProblemKind, Revision, SOURCE_PROBLEMS_MAX, SenderId, text};
 
 /// The maximum number of reports in a received answer. A store has up to 64 forwards and 64 publications.
-pub(crate) const BACKLOGS_MAX: usize = 1_024;
+pub(crate) const BACKLOGS_MAX: usize = 4_096;
 
 /// The changes that wait in one forward or publication. A change is one revision of the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +46,7 @@ pub enum BacklogAction {
     Dismiss,
 }
 
-/// The state of a forward's gap, as its source reports it to the target.
+/// The state of a forward and of its gap, as its source reports it to the target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GapNotice {
     /// The path in the target to which the forward writes.
@@ -57,6 +58,12 @@ pub struct GapNotice {
     /// The cause of the gap, for people. `None`: the forward has no gap.
     pub cause: Option<String>,
     pub is_repairing: bool,
+    pub sender: SenderId,
+    /// The kinds of problems of the source's node.
+    #[serde(deserialize_with = "bounded_vec::<_, _, SOURCE_PROBLEMS_MAX>")]
+    pub problems: Vec<ProblemKind>,
+    /// The source's [`MovedRecords::dismissed`](crate::MovedRecords::dismissed).
+    pub dismissed_moves: u64,
 }
 
 /// The request with which a forward finds out whether its source or its target has gone back to an older state.
@@ -64,6 +71,7 @@ pub struct GapNotice {
 pub struct ForwardProbe {
     /// Identifies the forward among those of its node.
     pub forward: [u8; 8],
+    pub sender: SenderId,
     /// The newest revision of the target that has acknowledged a change. `None`: there is none.
     pub seen: Option<Revision>,
 }
@@ -75,6 +83,8 @@ pub struct ProbeAnswer {
     pub incarnation: Incarnation,
     /// Whether the target lacks the revision [`ForwardProbe::seen`].
     pub lacks_seen: bool,
+    /// Whether the target lists the source. If not, it needs a [`GapNotice`].
+    pub knows_source: bool,
     /// The last revision of the source that the forward has [announced](crate::Extra::Forwarded). `None`: there is none.
     pub received: Option<Revision>,
 }

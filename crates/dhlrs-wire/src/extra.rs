@@ -76,6 +76,8 @@ pub enum Extra {
     Whole(#[serde(with = "text")] Path<'static>),
     /// The write stores a message of a topic, whose sender gets no answer.
     FromTopic,
+    /// The write is a message to an archive. This is its last extra.
+    Archived(Box<crate::ArchivedRecords>),
 }
 
 /// The time to live (TTL) of a bag node.

@@ -325,6 +325,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Literal
         | Extra::Untyped
         | Extra::FromTopic
+        | Extra::Archived(_)
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

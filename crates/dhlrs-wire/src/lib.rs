@@ -66,6 +66,7 @@ mod revision;
 mod roster;
 mod search;
 mod slice;
+mod source;
 mod status;
 pub mod status_view;
 #[doc(hidden)]
@@ -127,6 +128,7 @@ pub use search::{
     IndexReport, LiveSearch, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched,
 };
 pub use slice::{PieceKey, SliceMessage};
+pub use source::{ArchivedRecords, MovedRecords, SOURCE_PROBLEMS_MAX, SenderId, SourceReport};
 pub use status::{
     AirtimeReport, ForwardStatus, HistoryStart, LineReport, MessageCounts, PartPhase, PeerStatus,
     RouteStatus, Status, StoreStatus, TopicStatus,

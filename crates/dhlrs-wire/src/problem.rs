@@ -193,6 +193,9 @@ kinds! {
     /// The target of a forward may lack changes.
     ForwardGap, "forward_gap",
         "send the current values with `dhlrs forward repair`, or accept the gap with `dhlrs forward dismiss`";
+    /// An archive has moved records of an earlier source, because a new source has written different ones.
+    RecordsMoved, "records_moved",
+        "compare each moved record with the one that has taken its label, then run `dhlrs forward dismiss`";
     /// A topic is missing changes that should have been published to it.
     TopicGap, "topic_gap",
         "check whether the readers of the topic need the lost changes, then run `dhlrs forward dismiss` or `dhlrs forward repair`";

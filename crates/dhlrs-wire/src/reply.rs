@@ -104,8 +104,8 @@ pub enum Reply {
     IsReplica(bool),
     /// The version of a cluster's rights.
     RightsVersion(u64),
-    /// The action that an admin has marked a gap for. `None`: it is not marked.
-    Gap(Option<BacklogAction>),
+    /// The action that an admin has marked a gap for, if any, and the records that were moved for the forward.
+    Gap(Option<BacklogAction>, Box<crate::MovedRecords>),
     ChangeLog(Box<ChangeLogPage>),
     /// The attributions of each author, the oldest first. `None`: the replica does not share its principals.
     SignedAttributions(Option<Vec<SignedAttribution>>),

@@ -13,6 +13,7 @@ use crate::cluster_report::ClusterReport;
 use crate::problem::{Problem, ProblemKind, Problems};
 use crate::revision::Revision;
 use crate::search::IndexReport;
+use crate::source::SourceReport;
 use crate::text;
 
 /// The state of one process.
@@ -116,6 +117,8 @@ pub struct StoreStatus {
     pub cluster: Option<ClusterReport>,
     /// The backlog of each forward, and then of each publication. Empty unless the request asks for details.
     pub backlogs: Vec<BacklogReport>,
+    /// The forwards into this store. Empty unless the request asks for details.
+    pub sources: Vec<SourceReport>,
     /// The indexes of the store. Empty unless the request asks for details.
     pub indexes: Vec<IndexReport>,
     /// At the root-key node, the names of up to 32 authors for which the next compaction waits. An author whose name is

@@ -7,6 +7,6 @@ pub use dhlrs_node::{
     FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder,
     MissingAttachmentsBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder,
     ReadBuilder, RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
-    SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, UploadOnly, WatchBuilder,
-    WriteBuilder,
+    SourcesBuilder, SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, UploadOnly,
+    WatchBuilder, WriteBuilder,
 };

@@ -161,7 +161,7 @@ pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
     BacklogReport, ChangePosition, HistoryBound, Incarnation, LoggedChange, MissingHistory, Note,
     NoteKind, PastPoint, ReadRow, Refusal, RefusalKind, ReplacedBag, Revision, RevisionFrom,
-    Selection, Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome,
+    Selection, SourceReport, Status, Token, View, WatchedChange, WatchedChanges, WriteOutcome,
 };
 
 pub mod builders;

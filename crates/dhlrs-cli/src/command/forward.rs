@@ -11,11 +11,11 @@ pub struct ForwardArgs {
     /// The source store, or a target store whose status lists the gap: MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// Selects a forward or publication by its target, as shown in the `backlog` line of `dhlrs status`
+    /// Selects a forward or publication by its target, as shown in a `backlog` or `source` line of `dhlrs status`
     ///
     /// By default, the command selects every forward and publication that has a gap (dropped changes). If the store has
     /// just one forward or publication, that one is always selected. If that selects nothing, it selects the gaps of all
-    /// forwards into the store.
+    /// forwards into the store. At a target, `dismiss --to` also removes the source from the status until its next contact.
     #[arg(long, value_name = "TARGET")]
     pub to: Option<String>,
     /// The connection options.
@@ -28,6 +28,6 @@ pub struct ForwardArgs {
 pub enum ForwardAction {
     /// Sends the current values again, and waits for the target to receive them
     Repair,
-    /// Accepts the loss of the dropped changes, and sends nothing
+    /// Accepts a gap, or the moved records of an archive, and sends nothing
     Dismiss,
 }

@@ -3,7 +3,7 @@
 use dhlrs_json::time_text;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    BacklogReport, IndexReport, PartPhase, Problems, Status, StoreStatus, TopicStatus,
+    BacklogReport, IndexReport, PartPhase, Problems, SourceReport, Status, StoreStatus, TopicStatus,
 };
 
 /// Formats a count with a singular or plural noun: `1 node`, `2 nodes`.
@@ -100,6 +100,7 @@ pub fn status_text(status: &Status) -> String {
             )
         }));
         lines.extend(store.backlogs.iter().map(backlog_line));
+        lines.extend(store.sources.iter().map(source_line));
         lines.extend(store.indexes.iter().map(index_line));
     }
     lines.extend(status.peers.iter().map(|peer| {
@@ -157,6 +158,21 @@ fn backlog_line(backlog: &BacklogReport) -> String {
     format!(
         "  backlog   {pattern} -> {target} {changes}{age}, {bytes} of {bytes_max} bytes, {given_up} given up{gap}"
     )
+}
+
+fn source_line(report: &SourceReport) -> String {
+    let SourceReport { source, target, .. } = report;
+    let age = match report.heard_age_ms / 1_000 {
+        seconds @ 0..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3_600),
+    };
+    let silent = if report.is_silent { "silent, " } else { "" };
+    let problems = match report.problems.as_slice() {
+        [] => "no problems".to_owned(),
+        kinds => format!("problems: {}", kinds.join(" ")),
+    };
+    format!("  source    {source} -> {target} {silent}heard {age} ago, {problems}")
 }
 
 fn problem_lines(problems: &Problems) -> Vec<String> {

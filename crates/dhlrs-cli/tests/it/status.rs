@@ -57,6 +57,7 @@ fn status() -> Status {
             cluster: None,
             backlogs: Vec::new(),
             indexes: Vec::new(),
+            sources: Vec::new(),
             delaying_compaction: Vec::new(),
             conflicts: None,
         }],

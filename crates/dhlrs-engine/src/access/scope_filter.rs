@@ -88,7 +88,7 @@ impl Sight {
             | Reply::IsResolved(_)
             | Reply::IsReplica(_)
             | Reply::RightsVersion(_)
-            | Reply::Gap(_)
+            | Reply::Gap(..)
             | Reply::Probed(_)
             | Reply::ChangeLog(_)
             | Reply::SignedAttributions(_)
@@ -125,6 +125,7 @@ impl Sight {
         for store in &mut status.stores {
             store.forwards.clear();
             store.backlogs.clear();
+            store.sources.clear();
             store.indexes.clear();
             store.delaying_compaction.clear();
             store.cluster = None;

@@ -141,6 +141,16 @@ impl Engine {
 }
 
 impl Step<'_> {
+    /// Passes the kinds of the node's problems to the forwards of its stores.
+    pub(super) fn share_problems(&mut self) {
+        let problems = self.problems();
+        let present = problems.counts().filter(|(_, count)| *count > 0);
+        let kinds = Vec::from_iter(present.map(|(kind, _)| kind));
+        for store in self.router.stores.iter_mut() {
+            store.note_node_problems(&kinds);
+        }
+    }
+
     fn problems(&mut self) -> Problems {
         let (mut problems, now) = (Problems::default(), self.router.now);
         let stores = self.router.stores.iter_mut();
@@ -214,6 +224,7 @@ impl Step<'_> {
                     .collect();
                 if status.phase != PartPhase::Starting {
                     status.backlogs = store.backlogs(self.router.now);
+                    status.sources = store.sources(self.router.now);
                 }
             }
             status

@@ -33,6 +33,7 @@ enum Rows {
     Stores,
     Forwards,
     Backlogs,
+    Sources,
     Topics,
     Replicas,
     Members,
@@ -95,6 +96,8 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("backlog_age_seconds", Rows::Backlogs, "/age_ms", Kind::Seconds, "The age of the oldest queued revision"),
     ("backlog_given_up", Rows::Backlogs, "/given_up", Kind::Counter, "Revisions dropped from the backlog"),
     ("backlog_gap", Rows::Backlogs, "/gap", Kind::Gauge, "Whether the target may be missing changes"),
+    ("source_heard_age_seconds", Rows::Sources, "/heard_age_ms", Kind::Seconds, "Time since the last contact of a forward's source, which is at most 10 minutes if it is alive"),
+    ("source_has_problems", Rows::Sources, "/has_problems", Kind::Gauge, "Whether the node of a forward's source has reported problems"),
     ("replica_events", Rows::Stores, "/feeds/events", Kind::Gauge, "Events stored in the replica"),
     ("replica_conflicts", Rows::Stores, "/conflicts", Kind::Gauge, "Open conflicts, which `dhlrs conflicts` lists"),
     ("replica_drafts", Rows::Stores, "/feeds/drafts", Kind::Gauge, "Local writes that were withdrawn, and can be applied again or dropped"),
@@ -236,6 +239,11 @@ impl Rows {
                 &stores(),
                 "/backlogs",
                 &[("pattern", "pattern"), ("target", "target")],
+            ),
+            Self::Sources => listed(
+                &stores(),
+                "/sources",
+                &[("source", "source"), ("target", "target")],
             ),
             Self::Topics => {
                 let names = [

@@ -12,7 +12,7 @@ use crate::durable::record::Record;
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
-use crate::serving::forward::{named, reported_gaps};
+use crate::serving::forward::{cause, named, reported_gaps, sources};
 
 impl Store {
     /// Sets the backlogs' size limit and spool, and lets the store report gaps instead of stopping. Call it once, after
@@ -34,9 +34,11 @@ impl Store {
 
     pub(super) fn take_gap_notice(&mut self, id: RequestId, notice: &GapNotice, out: &mut Outputs) {
         if self.judges(id, out) && self.state.takes_more(id, out) {
-            let result =
-                reported_gaps::take_notice(&mut self.state, &self.serving.forwards.sender, notice);
-            self.state.tickets.answer(id, result.map(Reply::Gap));
+            let (own, now) = (&self.serving.forwards.sender, self.serving.forwards.now);
+            let moves = sources::take_notice(&mut self.state, own, notice, now.wall_ms);
+            let mark = reported_gaps::take_notice(&mut self.state, own, notice);
+            let result = mark.map(|mark| Reply::Gap(mark, Box::new(moves)));
+            self.state.tickets.answer(id, result);
         }
     }
 
@@ -51,8 +53,11 @@ impl Store {
         if !self.judges(id, out) || !self.state.takes_more(id, out) {
             return;
         }
+        let wall_ms = self.serving.forwards.now.wall_ms;
+        let knows_source = sources::note_heard(&mut self.state, probe.sender, wall_ms);
         let head = &self.state.head;
         let answer = ProbeAnswer {
+            knows_source,
             incarnation: head.incarnation(),
             lacks_seen: probe.seen.is_some_and(|seen| !head.has_revision(seen)),
             received: head.lineage.received(&incoming_id(caller, probe.forward)),
@@ -66,8 +71,12 @@ impl Store {
             .answer(id, Ok(Reply::Probed(Box::new(answer))));
     }
 
-    /// Keeps the revision of its source that an incoming forward announces in a message.
+    /// Records the contact of an incoming forward, and keeps the revision of its source that it announces in a message.
     pub(super) fn note_forwarded(&mut self, caller: &Caller, intent: &Intent) {
+        if let Some(id) = intent.cause.last().filter(|_| !intent.atomic) {
+            let wall_ms = self.serving.forwards.now.wall_ms;
+            sources::note_heard(&mut self.state, cause::sender_id(id), wall_ms);
+        }
         let Some(&Extra::Forwarded { forward, revision }) = intent.extras.first() else {
             return;
         };
@@ -92,7 +101,22 @@ impl Store {
             let result = Ok(Reply::Backlogs(reports));
             out.push(Output::Answer { id, result });
         } else if self.judges(id, out) && self.state.takes_more(id, out) {
-            let result = self.forwarding().settle_gaps(action, target, out);
+            let mut dismissed = Vec::new();
+            if action == BacklogAction::Dismiss {
+                dismissed = (self.serving.forwards).dismiss_sources(&mut self.state, target);
+            }
+            let result = match self.forwarding().settle_gaps(action, target, out) {
+                Ok(Reply::Backlogs(mut reports)) => {
+                    dismissed.retain(|own| {
+                        let mut settled = reports.iter();
+                        settled.all(|gap| gap.pattern != own.pattern || gap.target != own.target)
+                    });
+                    reports.append(&mut dismissed);
+                    Ok(Reply::Backlogs(reports))
+                }
+                Err(_) if !dismissed.is_empty() => Ok(Reply::Backlogs(dismissed)),
+                result => result,
+            };
             self.state.tickets.answer(id, result);
         }
     }

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_clock::Time;
-use dhlrs_wire::{FeedsStatus, PartPhase, Problem, ProblemKind, StoreStatus};
+use dhlrs_wire::{FeedsStatus, PartPhase, Problem, ProblemKind, SourceReport, StoreStatus};
 
 use crate::config::Authority;
 use crate::kinds::Kind;
 use crate::kinds::mirror::Mirror;
 use crate::machine::Store;
+use crate::serving::forward::sources;
 use crate::state::Phase;
 
 impl Store {
@@ -71,12 +72,24 @@ impl Store {
             problems.push(Problem::new(ProblemKind::CheckpointFailing, message));
         }
         problems.extend(forwards.problems(&state.head));
+        problems.extend(forwards.move_problems(&state.head));
         problems.extend(state.emitted.problem(now));
         problems.extend(state.checks.problem(now));
         problems.extend(self.serving.searches.failing.problems());
         problems.extend(self.link_problems());
         let in_store = |problem: Problem| problem.in_store(self.state.config.name.as_str());
         problems.into_iter().map(in_store).collect()
+    }
+
+    /// Returns the forwards into this store.
+    #[must_use]
+    pub fn sources(&self, now: Time) -> Vec<SourceReport> {
+        sources::reports(&self.state.head, now.wall_ms)
+    }
+
+    /// Lets the store's forwards report the problems of its node to their targets.
+    pub fn note_node_problems(&mut self, kinds: &[ProblemKind]) {
+        self.serving.forwards.note_problems(kinds);
     }
 
     /// Returns the status of the store, without its backlogs and indexes. `O(forwards)`.
@@ -95,6 +108,7 @@ impl Store {
             phase,
             cluster: member.map(|member| member.cluster.clone()),
             backlogs: Vec::new(),
+            sources: Vec::new(),
             indexes: Vec::new(),
             delaying_compaction: Vec::new(),
             conflicts: None,

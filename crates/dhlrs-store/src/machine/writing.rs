@@ -73,7 +73,7 @@ impl Store {
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
                 self.note_forwarded(caller, intent);
-                let result = self.execute(now, caller, intent, session);
+                let result = self.execute_request(now, caller, intent, session);
                 self.warn_of_equal_value(intent, &result, out);
                 if requires_sync(intent, &result) {
                     self.state.tickets.require_sync();
@@ -84,6 +84,7 @@ impl Store {
             Admission::Answered { ticket, result } => {
                 // The rest of the request may be new.
                 self.note_forwarded(caller, intent);
+                let result = self.with_moves(intent, result);
                 self.state.tickets.answer_with(ticket, id, result);
             }
             // The messages behind one that waits for room get its reason, which their sender shows in its status.

@@ -6,7 +6,7 @@
 //! counters in the same session, and the target ignores duplicates. The cursor is logged periodically, only to reduce
 //! the number of duplicates.
 
-mod archive;
+pub(crate) mod archive;
 mod backlog;
 mod bulk;
 pub(crate) mod cause;
@@ -30,6 +30,7 @@ mod repair;
 mod report;
 pub(crate) mod reported_gaps;
 mod sender;
+pub(crate) mod sources;
 mod spelling;
 mod spooling;
 mod succession;

@@ -60,7 +60,8 @@ impl Guards<'_> {
             Extra::Confirm
             | Extra::Literal
             | Extra::Untyped
-| Extra::FromTopic
+            | Extra::FromTopic
+            | Extra::Archived(_)
             | Extra::Whole(_)
             | Extra::Add { .. }
             | Extra::Expire { .. }

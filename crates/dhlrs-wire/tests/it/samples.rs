@@ -361,6 +361,7 @@ fn status() -> Status {
             cluster: None,
             backlogs: Vec::new(),
             indexes: Vec::new(),
+            sources: Vec::new(),
             delaying_compaction: vec!["phone/hill".to_owned()],
             conflicts: Some(2),
         }],

@@ -25,7 +25,7 @@ the node does not use the feature. If its description begins with \"Whether\", i
 #[test]
 fn the_page_lists_each_metric() {
     let store = json!({
-        "forwards": [{}], "backlogs": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
+        "forwards": [{}], "backlogs": [{}], "sources": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
         "rules": { "rules": { "a": {} }, "functions": { "a": {} } },
         "primitives": { "queues": { "a": { "jobs": { "a": 0 } } }, "actors": { "a": {} } },
     });

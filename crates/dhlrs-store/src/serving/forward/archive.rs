@@ -5,11 +5,18 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Attributes, Branch, Content, Edit, GuardedEdit, Row, Snapshot, Value, marks};
+use dhlrs_bag::{
+    Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Row, Snapshot, Value, marks,
+};
 use dhlrs_path::{Path, Pattern};
+use dhlrs_wire::{ArchivedRecords, Extra, Intent, MESSAGE_BYTES_MAX, Request};
 
 use crate::config::Forward;
+use crate::config::outlets::ForwardMode;
 use crate::serving::forward::echo::written_path;
+use crate::serving::forward::sender::Sending;
+use crate::serving::forward::translate::Way;
+use crate::serving::forward::{cause, named};
 
 /// Filters the messages of one revision. All paths are those of the target.
 pub(super) struct ArchiveFilter<'a> {
@@ -165,6 +172,91 @@ impl<'a> ArchiveFilter<'a> {
             .checked_sub(depth)
             .filter(|_| records.matches_path(&here.head(depth)))
     }
+}
+
+impl Sending<'_> {
+    /// Lets each message to an archive name the records that it writes whole.
+    pub(super) fn with_archived_records(&self, mut request: Request) -> Request {
+        if self.running.outlet.mode == ForwardMode::Keep {
+            match &mut request {
+                Request::Write(intent) => self.name_records(intent),
+                Request::Writes(intents) => {
+                    intents.iter_mut().for_each(|own| self.name_records(own));
+                }
+                _ => {}
+            }
+        }
+        request
+    }
+
+    fn name_records(&self, message: &mut Intent) {
+        let running = &*self.running;
+        let filter = ArchiveFilter::new(&running.forward, running.outlet.records.as_ref());
+        let begins_record = |edit: &Edit| {
+            matches!(edit, Edit::Set { path, content: Some(_), attributes: Some(_), .. }
+                if filter.depth_in_record(path) == Some(0))
+        };
+        let edits = &message.edits;
+        let starts = Vec::from_iter((0..edits.len()).filter(|at| begins_record(&edits[*at].edit)));
+        // The target must meet a new source before it has any of its changes.
+        let has_past = running.outlet.gaps.target.is_some();
+        if starts.is_empty() && has_past {
+            return;
+        }
+        let last_digest = starts.last().and_then(|start| {
+            let path = edits[*start].edit.path();
+            let tree = &self.state.published.tree;
+            let record = tree.stored_node(&filter.source_path(path)?)?;
+            Some(digest_of_node(record, path))
+        });
+        message
+            .extras
+            .push(Extra::Archived(Box::new(ArchivedRecords {
+                sender: cause::sender_id(&running.copy_id),
+                depth: running.forward.to.path().depth(),
+                incarnation: self.state.head.incarnation(),
+                has_past,
+                starts,
+                last_digest,
+            })));
+    }
+}
+
+/// Returns the digest of a record that has this path at the target. The order of its children does not count.
+pub(crate) fn digest_of_node(record: BagNode<'_>, path: &Path<'_>) -> u64 {
+    let mut way = Way::new(path);
+    let rows = record.rows();
+    let below =
+        rows.filter_map(|row| Some(hash(way.to(&row)?, row.value.as_ref(), &row.attributes)));
+    below.fold(
+        hash(path, record.stored_value(), record.attributes()),
+        u64::wrapping_add,
+    )
+}
+
+/// Returns the [digest](digest_of_node) of the record that the first of these edits write.
+pub(crate) fn digest_of_edits(edits: &[GuardedEdit], record: &Path<'_>) -> u64 {
+    let edits = edits.iter().map(|own| (&own.edit, written_path(&own.edit)));
+    let own = edits.take_while(|(_, path)| path.starts_with(record));
+    let hashes = own.filter_map(|(edit, path)| match edit {
+        Edit::Set {
+            content: Some(content),
+            attributes: Some(attributes),
+            ..
+        } => match content {
+            Content::Value(value) => Some(hash(&path, Some(value), attributes)),
+            Content::Branch(_) => Some(hash(&path, None, attributes)),
+        },
+        Edit::Merge { branch, .. } => Some(hash(&path, None, &branch.rows().first()?.attributes)),
+        _ => None,
+    });
+    hashes.fold(0, u64::wrapping_add)
+}
+
+fn hash(path: &Path<'_>, value: Option<&Value>, attributes: &Attributes) -> u64 {
+    let bytes = dhlrs_codec::encode(&(path.as_str(), value, attributes), MESSAGE_BYTES_MAX);
+    let hash = named("dhlrs archived node 1", bytes.unwrap_or_default());
+    u64::from_be_bytes(hash.first_chunk().copied().unwrap_or_default())
 }
 
 fn is_within(path: &Path<'_>, top: &Option<Path<'static>>) -> bool {

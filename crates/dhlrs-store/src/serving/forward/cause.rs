@@ -8,6 +8,7 @@ use std::ops::Range;
 use dhlrs_bag::{Change, ChangeKind, Changes, Snapshot, SubscriberId};
 use dhlrs_feed::StoreId;
 use dhlrs_path::{Path, StoreAddress};
+use dhlrs_wire::SenderId;
 
 use crate::config::Forward;
 use crate::serving::forward::named;
@@ -69,6 +70,11 @@ pub(super) fn copy_id(plain: SubscriberId, shift: u32, replica: Option<StoreId>)
     }
     id[SENDER].copy_from_slice(&plain.0[SENDER]);
     SubscriberId(id)
+}
+
+/// Returns the part of a forward's id by which its target lists it.
+pub(crate) fn sender_id(id: &SubscriberId) -> SenderId {
+    id.0[SENDER].try_into().unwrap_or_default()
 }
 
 /// Whether `id` indicates that the sender with this plain id has copied the change.

@@ -60,7 +60,7 @@ impl Sending<'_> {
     }
 
     /// A store in memory has no past with its target until the target has answered.
-    fn can_have_lost(&self) -> bool {
+    pub(super) fn can_have_lost(&self) -> bool {
         let has_past = self.state.config.logged || self.running.outlet.gaps.target.is_some();
         self.setting.reports_gaps && has_past
     }
@@ -72,7 +72,12 @@ impl Sending<'_> {
         running.probes.pending = session;
         let seen = running.seen();
         let forward = running.outlet.short_id();
-        let request = Request::Probe(Box::new(ForwardProbe { forward, seen }));
+        let sender = super::cause::sender_id(&running.copy_id);
+        let request = Request::Probe(Box::new(ForwardProbe {
+            forward,
+            sender,
+            seen,
+        }));
         self.ask(Errand::Probe { seen, session }, request);
     }
 
@@ -93,6 +98,9 @@ impl Sending<'_> {
                 probes.is_awaited = false;
                 if is_pending {
                     probes.passed = session;
+                }
+                if !answer.knows_source {
+                    self.running.notices.repeat_now();
                 }
                 self.check_source(answer.received);
                 self.check_target(seen, &answer);

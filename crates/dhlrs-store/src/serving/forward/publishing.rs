@@ -420,7 +420,10 @@ impl Forwarding<'_> {
         let topics = self.state.head.topics.iter();
         let topics = topics.filter(|(id, _)| !super::spelling::is_record(id));
         let unknown = topics.filter(|(id, cursor)| {
-            !is_configured(id) && !is_of_forward(cursor) && !reported_gaps::is_incoming(id)
+            !is_configured(id)
+                && !is_of_forward(cursor)
+                && !reported_gaps::is_incoming(id)
+                && !super::sources::is_of_source(id)
         });
         unknown.map(|(id, _)| *id).collect()
     }

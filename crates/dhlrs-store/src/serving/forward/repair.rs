@@ -268,6 +268,9 @@ impl Sending<'_> {
     }
 
     pub(super) fn comparison_answered(&mut self, id: ErrandId, result: Answer) {
+        if let Ok(Reply::Written(written)) = &result {
+            self.note_moves(written);
+        }
         let mending = &mut self.running.mending;
         let (Some(_), Some(comparison)) = (
             mending.errand.take_if(|own| *own == id),

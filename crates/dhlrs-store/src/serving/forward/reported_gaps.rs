@@ -19,7 +19,7 @@ use crate::state::State;
 use crate::state::head::Head;
 
 /// The maximum number of gaps that a store lists. With its own outlets, they fit one answer.
-const GAPS_MAX: usize = 800;
+const GAPS_MAX: usize = 1_200;
 /// The maximum size of each text of a gap.
 const TEXT_BYTES_MAX: usize = 300;
 /// The beginning of the id of each gap.

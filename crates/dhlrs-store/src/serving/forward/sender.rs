@@ -146,6 +146,7 @@ impl Sending<'_> {
     }
 
     pub(super) fn ask(&mut self, purpose: Errand, request: Request) -> ErrandId {
+        let request = self.with_archived_records(request);
         let errand = self.state.next_errand();
         self.errands.insert(errand, (self.place, purpose));
         self.send_after_files(errand, request);
@@ -295,6 +296,7 @@ impl Sending<'_> {
             self.note_refused(if refused > 0 { &edits } else { &[] }, &result);
         }
         if let Ok(Reply::Written(written)) = result {
+            self.note_moves(&written);
             self.note_target(written.revision);
         }
         self.running.note_success();
