@@ -37,7 +37,7 @@ const BREAKS_MAX: u32 = 3;
 impl StoreHandle {
     /// Downloads the content that [`attach`](Self::attach) stored at a bag node into `to`. If the store is replicated and its
     /// process lacks the bytes, that process fetches them from any reachable process, stores them, and streams them to the
-    /// caller. Every piece is verified.
+    /// caller. A mirror fetches them from its source. Every piece is verified.
     ///
     /// After an error, `to` may contain partial data. The store's process keeps the pieces that it has received, so a retry
     /// resumes from them.

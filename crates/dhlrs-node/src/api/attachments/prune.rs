@@ -11,10 +11,11 @@ use crate::error::Error;
 
 impl StoreHandle {
     /// Deletes unreferenced attachments at the store's process. An attachment is unreferenced if no bag node,
-    /// concurrent value, draft or field record refers to it, so attachments of past trees may be deleted too. Other
-    /// replicas are not affected.
+    /// concurrent value, draft, field record or backlog of a forward refers to it, so attachments of past trees may be
+    /// deleted too. Other replicas are not affected.
     ///
-    /// To prune, the process reads the whole tree, and does nothing else meanwhile.
+    /// To prune, the process reads the whole tree, and does nothing else meanwhile. It refuses as `Unavailable` while a
+    /// forward's backlog is so long that parts of it are only on disk.
     pub fn prune_attachments(&self) -> PruneAttachmentsBuilder {
         PruneAttachmentsBuilder {
             options: RequestOptions::of(self),
