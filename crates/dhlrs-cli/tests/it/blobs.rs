@@ -226,3 +226,78 @@ fn pruning_keeps_the_files_of_concurrent_values_and_records() {
         fs::read_dir(&blobs).unwrap().count() == 3
     });
 }
+
+#[test]
+fn an_archive_and_a_mirror_keep_a_file_and_a_strong_store_gets_a_gap() {
+    let world = World::new();
+    let (invoice, copy) = (world.path("invoice.pdf"), world.path("copy.pdf"));
+    let bytes = write(&invoice, PIECE + 5);
+    let stores = [
+        "--store",
+        "archive",
+        "--store",
+        "copy=mirror:shop/p/main/orders",
+    ];
+    let centre = world.serve(
+        &[
+            &["--data", "centre", "--cluster", "strong", "--size", "1"],
+            &stores[..],
+        ]
+        .concat(),
+    );
+    let forwards = [
+        "--forward",
+        "main/orders.**=strong/any/archive/orders",
+        "--forward",
+        "main/orders.**=strong/any/strong/orders",
+    ];
+    let shop = world.serve(
+        &[
+            &[
+                "--name",
+                "shop/p",
+                "--data",
+                "shop",
+                "--connect",
+                &centre.url,
+            ],
+            &forwards[..],
+        ]
+        .concat(),
+    );
+    shop.dhlrs(
+        &world,
+        &["attach", "//main/orders.o1.invoice", text(&invoice)],
+    )
+    .ok();
+    for store in ["archive", "copy", "strong"] {
+        let attribute = format!("//{store}/orders.o1.invoice?blob");
+        until("the record arrives", || {
+            centre.dhlrs(&world, &["get", &attribute]).code == 0
+        });
+    }
+    let fetches = |store: &str| {
+        centre
+            .dhlrs(
+                &world,
+                &[
+                    "fetch",
+                    &format!("//{store}/orders.o1.invoice"),
+                    text(&copy),
+                ],
+            )
+            .ok();
+        assert!(fs::read(&copy).unwrap() == bytes, "{store}");
+        fs::remove_file(&copy).unwrap();
+    };
+    fetches("copy");
+    for node in [&shop, &centre] {
+        let status = || node.dhlrs(&world, &["status"]).out;
+        until("the gap is listed", || {
+            status().contains("without their attached files")
+        });
+    }
+    assert_eq!(shop.terminate().code, 0);
+    fetches("archive");
+    fetches("copy");
+}

@@ -2,7 +2,7 @@
 
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_engine::{ARRIVALS_MAX, CallId};
-use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind};
+use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind, Request};
 
 use crate::wires::{Wires, no_blobs};
 
@@ -299,4 +299,29 @@ fn only_so_many_requests_wait_for_the_disk() {
     assert!(first.iter().all(|call| wires.answer(0, *call).is_none()));
     let (kind, _) = wires.answer(0, *last).unwrap().unwrap_err();
     assert_eq!(kind, RefusalKind::Overloaded);
+}
+
+#[test]
+fn the_file_of_a_forward_is_refused_where_its_route_becomes_a_radio_link() {
+    let mut wires = line(2);
+    wires.is_slow = true;
+    wires.process();
+    wires.link(1, 2);
+    wires.wait(30_000);
+    let request = Box::new(BlobRequest::Offer(outline(b"a photo")));
+    let offer = Request::File {
+        path: "photo".parse().unwrap(),
+        request,
+    };
+    let [near, far] = [1, 2].map(|target| wires.request(0, target, offer.clone()));
+    wires.wait(100);
+    assert_eq!(
+        wires.answer(0, near),
+        Some(Ok(BlobReply::Held { pieces: 0 }))
+    );
+    let refusal = (
+        RefusalKind::Invalid,
+        "m1/p forwards no files by radio".to_owned(),
+    );
+    assert_eq!(wires.answer(0, far), Some(Err(refusal)));
 }

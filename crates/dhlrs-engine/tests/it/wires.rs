@@ -44,6 +44,8 @@ pub(crate) struct Process {
 #[derive(Default)]
 pub(crate) struct Wires {
     pub(crate) processes: Vec<Process>,
+    /// Whether new links are radio links.
+    pub(crate) is_slow: bool,
     other_end: BTreeMap<(usize, LinkId), (usize, LinkId)>,
     inputs: VecDeque<(usize, Input)>,
     now_ms: u64,
@@ -120,7 +122,11 @@ impl Wires {
             let capability = STREAM;
             let opened = LinkInput::Opened {
                 link,
-                medium: Medium::Local,
+                medium: if self.is_slow {
+                    Medium::Slow
+                } else {
+                    Medium::Local
+                },
                 capability,
                 side,
             };
@@ -154,6 +160,10 @@ impl Wires {
 
     /// Lets a process ask another about the blobs that it has.
     pub(crate) fn ask_of(&mut self, process: usize, target: usize, request: BlobRequest) -> CallId {
+        self.request(process, target, Request::Blob(Box::new(request)))
+    }
+
+    pub(crate) fn request(&mut self, process: usize, target: usize, request: Request) -> CallId {
         self.last += 1;
         let call = CallId(self.last);
         let input = Input::Request {
@@ -162,7 +172,7 @@ impl Wires {
             call,
             node: name(target),
             store: Some("field".parse().unwrap()),
-            request: Request::Blob(Box::new(request)),
+            request,
             timeout_ms: 60_000,
         };
         self.inputs.push_back((process, input));

@@ -6,6 +6,7 @@
     reason = "a test that cannot go on has failed"
 )]
 
+mod attachments;
 mod bound_watches;
 mod chained_rules;
 mod deferred_syncs;

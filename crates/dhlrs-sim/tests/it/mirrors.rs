@@ -1,9 +1,9 @@
 //! Mirrors: their content, their traffic, and their refusals.
 
-use dhlrs_bag::{Edit, GuardedEdit, Value};
+use dhlrs_bag::{Edit, GuardedEdit, Position, SortField, Value};
 use dhlrs_process_testkit::repetitions;
-use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};
-use dhlrs_store::{Mirroring, Ruling};
+use dhlrs_sim::{Cluster, Dice, Happening, Loss, NodeIndex, WireId};
+use dhlrs_store::{Authority, Mirroring, Ruling};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View};
 
 use crate::world::{set, shown};
@@ -332,4 +332,94 @@ fn rules_react_again_when_their_source_no_longer_reads_a_mirror() {
         .write(pair.edge, "edge/p/own", vec![set("in.a.n", 1)], 1_000);
     pair.cluster.run_for(1_000);
     assert!(!pair.cluster.rule_calls().is_empty());
+}
+
+/// An edit below `top` that may change the order of a bag. It may be refused.
+fn reordering(dice: &mut Dice) -> Edit {
+    let bag = *dice.pick(&["top", "top", "top.a", "top.b"]).unwrap();
+    let [one, other, sibling] =
+        [(); 3].map(|()| *dice.pick(&["a", "b", "c", "d", "e", "f"]).unwrap());
+    let path = format!("{bag}.{one}").parse().unwrap();
+    let position = Some(match dice.roll(4) {
+        0 => Position::First,
+        1 => Position::Last,
+        _ => Position::BeforeLabel(sibling.parse().unwrap()),
+    });
+    match dice.roll(12) {
+        0 => Edit::Remove { path },
+        1 => Edit::Rename {
+            path,
+            label: other.parse().unwrap(),
+        },
+        2 => Edit::Sort {
+            path: bag.parse().unwrap(),
+            by: SortField::Value.into(),
+        },
+        3 => Edit::Move {
+            path,
+            to: format!("top.{other}").parse().unwrap(),
+            position,
+        },
+        4..7 => Edit::Move {
+            to: path.clone(),
+            path,
+            position,
+        },
+        _ => {
+            let content = Some(Value::Int(dice.roll(9).cast_signed()).into());
+            Edit::Set {
+                path,
+                content,
+                attributes: None,
+                position,
+                overwrite: true,
+            }
+        }
+    }
+}
+
+#[test]
+fn a_mirror_has_the_order_of_its_source_after_any_edits() {
+    for seed in 0..repetitions(12, 200) {
+        let mut cluster = Cluster::new(2 * seed);
+        let (hub, edge) = (cluster.add_node("hub/p"), cluster.add_node("edge/p"));
+        cluster.connect(edge, hub);
+        cluster.add_store(hub, "s", move |config| {
+            config.authority = (seed % 2 == 1).then_some(Authority::Replicated);
+            // A mirror that is further behind makes a full copy.
+            config.limits.window_changes_max = 8;
+        });
+        cluster.add_mirror(
+            edge,
+            "copy",
+            Mirroring::of(&"hub/p/s/top".parse().unwrap()),
+            |_| {},
+        );
+        cluster.write(
+            hub,
+            "hub/p/s",
+            vec![set("before", 0), set("top.a.a", 0)],
+            5_000,
+        );
+        cluster.run_for(20_000);
+        for round in 0..40 {
+            for _ in 0..cluster.dice().between(1, 16) {
+                let edit = reordering(cluster.dice());
+                cluster.write(hub, "hub/p/s", vec![edit.into()], 5_000);
+            }
+            cluster.run_for(500);
+            let rows = |node, store| {
+                Vec::from_iter(
+                    cluster
+                        .published(node, store)
+                        .unwrap()
+                        .root()
+                        .child("top")
+                        .unwrap()
+                        .rows(),
+                )
+            };
+            assert_eq!(rows(edge, "copy"), rows(hub, "s"), "{seed}: {round}");
+        }
+    }
 }
