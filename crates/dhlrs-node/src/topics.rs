@@ -9,6 +9,7 @@ pub(crate) mod messages;
 mod publishing;
 mod reconciliation;
 mod replicating;
+pub(crate) mod shards;
 mod structured;
 
 use std::collections::BTreeSet;

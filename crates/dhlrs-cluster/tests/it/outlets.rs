@@ -30,7 +30,11 @@ async fn topic(lab: &Lab, name: &str, keeps: Keeps) -> Box<dyn Topic> {
 
 /// The key and the number of each published record. `None`: a removal.
 async fn published(lab: &Lab) -> Vec<(String, Option<i64>)> {
-    let topic = topic(lab, "out", Keeps::Publication).await;
+    published_to(lab, "out").await
+}
+
+async fn published_to(lab: &Lab, name: &str) -> Vec<(String, Option<i64>)> {
+    let topic = topic(lab, name, Keeps::Publication).await;
     let (mut reader, mut records) = (topic.read(ReadFrom::Start).await.unwrap(), Vec::new());
     while let Reading::Record { record, .. } = reader.next().await.unwrap() {
         records.push((
@@ -129,6 +133,31 @@ async fn each_command_is_applied_published_and_forwarded_once_whatever_ends_a_le
         found.sort_unstable();
         assert_eq!(found, expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_topics_of_all_shards_have_a_sharded_map() {
+    let publish = |store: StoreOptions| {
+        if store.has_name("shop") {
+            store.publish("maps.m.*", "memory://m9/out?history")
+        } else {
+            store
+        }
+    };
+    let lab = Lab::with(move |config| config.shards(2).store(publish)).await;
+    let map = lab[0].sharded_map::<i64, i64>("m").await.unwrap();
+    for key in 0..10 {
+        map.insert(key, key).await.unwrap();
+    }
+    wait_ms(5_000).await;
+    let mut found = [
+        published(&lab).await,
+        published_to(&lab, "out-shard-1").await,
+    ]
+    .concat();
+    found.sort_unstable();
+    let expected = Vec::from_iter((0..10).map(|key| (format!("maps.m.{key}"), Some(key))));
+    assert_eq!(found, expected);
 }
 
 async fn let_lead(lab: &Lab, leader: usize) {

@@ -15,6 +15,7 @@ use crate::node::checks::{
 };
 use crate::node::shards::spread_forwards;
 use crate::setup::merging::Merge;
+use crate::topics::shards::spread_publications;
 
 /// The stores that the node opens, with validated options.
 pub(super) struct StorePlan {
@@ -51,10 +52,14 @@ impl StorePlan {
         warn_of_lacking_targets(&builder.name, &stores);
         let any = check_member(&stores, listens, builder.root_key.is_some())?;
         setup.take_given(&builder.name, builder.history, &mut stores);
+        // The copies are not saved, so that one `setup drop` ends a publication in all shards.
+        spread_publications(&mut stores);
         let running = topics(registry, &stores)?;
         let stores = stores.into_iter().map(|options| setup.complete(options));
         let mut stores = stores.collect::<Result<Vec<_>, _>>()?;
         spread_forwards(&mut stores);
+        // The saved publications that this start omits pause in all shards.
+        spread_publications(&mut stores);
         let paused = paused_topics(&stores, &running)?;
         Ok(Self {
             stores,

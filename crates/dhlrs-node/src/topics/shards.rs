@@ -1,0 +1,27 @@
+//! Extends the publications of a cluster's store to its further shards.
+
+use dhlrs_path::Path;
+use dhlrs_store::cluster_layout::MAPS;
+
+use crate::config::store_options::StoreOptions;
+
+/// Copies each publication that reaches the maps to the further shards, unless a shard publishes that pattern. A topic has one
+/// publisher, so shard N gets the topic `TOPIC-shard-N`.
+pub(crate) fn spread_publications(stores: &mut [StoreOptions]) {
+    let mut shards = stores
+        .iter_mut()
+        .filter(|options| options.kind.cluster().is_some());
+    let Some(first) = shards.next() else { return };
+    let maps = Path::parse(MAPS).unwrap_or_default();
+    for (number, shard) in (1..).zip(shards) {
+        let own = shard.publications.clone();
+        for (pattern, url) in &first.publications {
+            if pattern.intersects_subtree(&maps) && own.iter().all(|(own, _)| own != pattern) {
+                let (topic, options) = url.split_at(url.find('?').unwrap_or(url.len()));
+                shard
+                    .publications
+                    .push((pattern.clone(), format!("{topic}-shard-{number}{options}")));
+            }
+        }
+    }
+}
