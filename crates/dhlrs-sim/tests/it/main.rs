@@ -33,4 +33,5 @@ mod rules;
 mod storms;
 mod tiers;
 mod watches;
+mod whole_copies;
 mod world;
