@@ -309,7 +309,7 @@ fn keep_takes_over_the_backlog_and_sends_no_removal_or_expiry() {
     let gate = gateway(&world, "gate", &["--forward", PLAIN]);
     run(&world, &gate, "set //main/r.a 1");
     gate.kill();
-    let gate = gateway(&world, "gate", &["--forward", &format!("keep,{PLAIN}")]);
+    let gate = gateway(&world, "gate", &["--forward", &format!("keep=r.*,{PLAIN}")]);
     run(&world, &gate, "rm //main/r.a");
     run(&world, &gate, "set //main/r.b 2 --ttl 1s");
     until("the value has expired", || {
@@ -329,6 +329,10 @@ fn mistaken_options_are_refused_or_noted() {
     let world = World::new();
     for (words, reason) in [
         (format!("--forward keep,{EXACT}"), "only one of"),
+        (
+            format!("--forward keep,{PLAIN}"),
+            "write `keep=r.*,main/r.**=",
+        ),
         (
             format!("--forward {EXACT} --forward main/s.**=centre/p/main/r.s"),
             "would remove the writes",

@@ -11,6 +11,7 @@ mod primitives;
 #[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
 mod program;
 mod rules;
+mod shards;
 mod steering;
 
 use std::collections::BTreeMap;

@@ -1,5 +1,6 @@
 //! Data that released versions have written opens whole.
 
+mod forwards;
 mod primitives;
 mod times;
 
@@ -402,6 +403,19 @@ fn delivers_its_backlog_once(release: &Release) {
 
     // A duplicate of the backlog would arrive before this write.
     release.ask(&gateway, &["set", "//readings/log.later", "1"]);
+    // The archive delivers its backlog, and then collects until its records are named.
+    release.ask(&centre, &["wait", "//archive/last"]);
+    let status = release.ask(&gateway, &["status"]);
+    assert!(status.contains("`keep=log.*,readings/log.**="), "{status}");
+    gateway.terminate();
+    centre
+        .dhlrs(&release.world, &["get", "//archive/later"])
+        .fails(1);
+    let dir = release.world.path("gateway");
+    let own = ["--data", text(&dir), "--store", "readings=owned,sync=5s"];
+    let named = "keep=log.*,readings/log.**=centre/main/archive";
+    let links = ["--forward", named, "--connect", &centre.url];
+    let _gateway = release.world.serve(&[own, links].concat());
     let watch = ["watch", "//archive/**", "--from", "1", "--count", "20002"];
     let arrived = release.ask(&centre, &watch);
     let readings = (1..=20_000).map(|number| match number {

@@ -145,7 +145,7 @@ fn an_omitted_forward_collects_in_its_mode_and_sends_only_when_it_is_given_again
     let world = World::new();
     let centre = serve(&world, "--name centre/main");
     let connect = format!("--connect {}", centre.url);
-    let given = format!("{connect} --forward 'keep,{FORWARD}'");
+    let given = format!("{connect} --forward 'keep=orders.*,{FORWARD}'");
     serve(&world, &given).terminate();
 
     let shop = serve(&world, &connect);

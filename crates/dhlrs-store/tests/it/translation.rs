@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{
-    Attributes, Branch, Content, Edit, GuardedEdit, Label, Name, Row, Snapshot, Value,
+    Attributes, Branch, Content, Edit, GuardedEdit, Label, Name, Position, Row, Snapshot, Value,
 };
 use dhlrs_path::{Path, Pattern};
 use dhlrs_store::{Config, Forward, Input, Output};
@@ -101,7 +101,14 @@ impl Pair {
     #[track_caller]
     fn agrees(&self) {
         let prefix = self.pattern.literal_prefix();
-        let matches = |at: &Path<'_>| self.pattern.matches_path(at);
+        let matches = |at: &Path<'_>| {
+            let top = if self.pattern.query().is_some() {
+                at.depth()
+            } else {
+                0
+            };
+            (top..=at.depth()).any(|depth| self.pattern.matches_path(&at.head(depth)))
+        };
         let there = |at: &Path<'_>| self.to.join(&at.strip_prefix(&prefix).unwrap()).unwrap();
         let expected: BTreeMap<String, Shown> = nodes(self.source.store.published())
             .into_iter()
@@ -122,7 +129,32 @@ impl Pair {
             }
         }
         assert_eq!(found, expected);
+        let at_source = nodes(self.source.store.published()).into_iter();
+        let at_source = at_source
+            .filter(|(at, _)| matches(at))
+            .map(|(at, _)| there(&at));
+        let at_target = nodes(self.target.store.published()).into_iter();
+        let at_target = at_target.filter(|(at, _)| found.contains_key(at.as_str()));
+        assert_eq!(siblings(at_target.map(|(at, _)| at)), siblings(at_source));
     }
+
+    fn labels_at_target(&self) -> Vec<String> {
+        let tree = self.target.store.published();
+        let children = tree.node(&self.to).unwrap().children();
+        children.map(|child| child.label().to_string()).collect()
+    }
+}
+
+/// Groups paths by their parents, and keeps their order.
+fn siblings(paths: impl Iterator<Item = Path<'static>>) -> BTreeMap<String, Vec<String>> {
+    let mut bags: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for at in paths {
+        if let Some(bag) = at.parent() {
+            let children = bags.entry(bag.to_string()).or_default();
+            children.push(at.to_string());
+        }
+    }
+    bags
 }
 
 type Shown = (Option<Value>, Attributes);
@@ -185,6 +217,10 @@ fn some_attributes() -> impl Strategy<Value = Attributes> {
     })
 }
 
+fn some_position() -> impl Strategy<Value = Option<Position>> {
+    prop::option::of((0..3_i64).prop_map(Position::At))
+}
+
 fn some_edit() -> impl Strategy<Value = GuardedEdit> {
     let content = prop_oneof![
         4 => (0..4_i64).prop_map(|value| Content::Value(Value::Int(value))),
@@ -194,23 +230,22 @@ fn some_edit() -> impl Strategy<Value = GuardedEdit> {
     let attributes = prop::option::weighted(0.3, some_attributes());
     let label = prop::sample::select(vec!["orders", "x", "y"]);
     let edit = prop_oneof![
-        6 => (some_path(), prop::option::weighted(0.9, content), attributes, any::<bool>()).prop_map(
-            |(path, content, attributes, overwrite)| Edit::Set {
+        6 => (some_path(), prop::option::weighted(0.9, content), attributes, some_position(), any::<bool>()).prop_map(
+            |(path, content, attributes, position, overwrite)| Edit::Set {
                 path,
                 content,
                 attributes,
-                position: None,
+                position,
                 overwrite,
             }
         ),
         2 => (some_path(), some_attributes())
             .prop_map(|(path, attributes)| Edit::SetAttributes { path, attributes }),
         3 => some_path().prop_map(|path| Edit::Remove { path }),
-        3 => (some_path(), some_path()).prop_map(|(path, to)| Edit::Move {
-            path,
-            to,
-            position: None
-        }),
+        3 => (some_path(), some_path(), some_position())
+            .prop_map(|(path, to, position)| Edit::Move { path, to, position }),
+        2 => (some_path(), some_position())
+            .prop_map(|(to, position)| Edit::Move { path: to.clone(), to, position }),
         2 => (some_path(), label).prop_map(|(path, label)| Edit::Rename {
             path,
             label: Label::new(label).unwrap()
@@ -249,7 +284,7 @@ proptest! {
     }
 }
 
-const PATTERNS: [(&str, &str); 7] = [
+const PATTERNS: [(&str, &str); 9] = [
     ("orders.**", "b/main/in/box"),
     ("orders.*.x", "b/main/in/box"),
     ("orders.*.x.**", "b/main/in"),
@@ -257,6 +292,8 @@ const PATTERNS: [(&str, &str); 7] = [
     ("**", "b/main/in"),
     ("**.x", "b/main/in"),
     ("orders.x", "b/main/in/one"),
+    ("orders.*?", "b/main/in/box"),
+    ("**.x?", "b/main/in"),
 ];
 
 #[track_caller]
@@ -276,6 +313,53 @@ fn put(at: &str, value: i64) -> Edit {
 
 fn remove(at: &str) -> Edit {
     Edit::Remove { path: path(at) }
+}
+
+#[test]
+fn order_arrives_among_the_children_of_other_writers() {
+    let mut pair = Pair::new("orders.*", "b/main/in/box");
+    let placed = |at: &str, position: &str| Edit::Set {
+        path: path(at),
+        content: Some(1.into()),
+        attributes: None,
+        position: Some(position.parse().unwrap()),
+        overwrite: false,
+    };
+    pair.target.set("box.theirs", 0);
+    pair.write(vec![set("orders.c", 1)], true);
+    pair.target.set("box.other", 0);
+    pair.write(vec![set("orders.a", 1)], true);
+    pair.write(vec![placed("orders.d", "<").into()], true);
+    assert_eq!(pair.labels_at_target(), ["theirs", "d", "c", "other", "a"]);
+    let sort = Edit::Sort {
+        path: path("orders"),
+        by: dhlrs_bag::SortField::Label.into(),
+    };
+    pair.write(vec![sort.into()], true);
+    assert_eq!(pair.labels_at_target(), ["theirs", "other", "a", "c", "d"]);
+    // A missing neighbour causes no refusal.
+    pair.target.write(vec![remove("box.c").into()]).unwrap();
+    pair.write(vec![placed("orders.b", "<c").into()], true);
+    assert_eq!(pair.labels_at_target(), ["theirs", "other", "a", "d", "b"]);
+}
+
+#[test]
+fn the_items_of_a_list_arrive_in_order_without_their_list() {
+    let mut pair = Pair::new("orders.*", "b/main/in/box");
+    let items = vec![
+        set("orders.0", 0),
+        set("orders.1", 1),
+        set("orders.2", 2),
+        set("orders?_json", "list"),
+    ];
+    pair.write(items, true);
+    let to_front = Edit::Move {
+        path: path("orders.2"),
+        to: path("orders.2"),
+        position: Some(Position::First),
+    };
+    pair.write(vec![to_front.into()], true);
+    assert_eq!(pair.labels_at_target(), ["2", "0", "1"]);
 }
 
 #[test]
