@@ -8,6 +8,7 @@
 #![cfg(unix)]
 
 mod access;
+mod archives;
 mod backlogs;
 mod backups;
 mod batches;

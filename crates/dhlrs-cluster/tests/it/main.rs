@@ -8,6 +8,7 @@
 mod actor_jobs;
 mod actor_upgrades;
 mod actors;
+mod archives;
 mod closing;
 mod full_disks;
 mod full_memory;

@@ -9,6 +9,7 @@
 
 mod access;
 mod alarms;
+mod archives;
 mod blobs;
 mod checkpoints;
 mod deferred_syncs;

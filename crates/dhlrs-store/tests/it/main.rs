@@ -8,6 +8,7 @@
 )]
 
 mod adversity;
+mod archives;
 mod attributions;
 mod backlogs;
 mod bench;

@@ -1,0 +1,281 @@
+//! An archive keeps the records of earlier sources, and a target lists its sources.
+
+use dhlrs_bag::{Content, Edit};
+use dhlrs_store::{ForwardMode, Recorded, content_from_json};
+use dhlrs_wire::{BacklogAction, GapNotice, Incarnation, ProblemKind, Request, SourceReport};
+use serde_json::{Value as Json, json};
+
+use crate::bench::{Bench, path, remote, set};
+use crate::gateway::{Gateway, Log, Options};
+
+const MINUTE_MS: u64 = 60_000;
+
+fn content(json: &Json) -> Content {
+    content_from_json(json.to_string().as_bytes()).unwrap()
+}
+
+fn with_days(options: Options, days: &Json) -> Gateway {
+    let mut gateway = Gateway::new(Options {
+        mode: ForwardMode::Keep,
+        records: Some("now.days.*"),
+        ..options
+    });
+    write(&mut gateway, "now.days", days);
+    gateway
+}
+
+fn write(gateway: &mut Gateway, at: &str, json: &Json) {
+    gateway.edit(set(at, content(json)));
+    gateway.catch_up();
+}
+
+fn replace(gateway: &mut Gateway) {
+    gateway.log = Log::default();
+    gateway.folder().files.clear();
+    gateway.restart();
+}
+
+fn archive(gateway: &Gateway) -> Json {
+    let recorded = Recorded::new(&"site.*".parse().unwrap());
+    let body = recorded.body(gateway.centre.store.published(), &path("site.days"));
+    serde_json::from_str(&body.unwrap()).unwrap()
+}
+
+/// Whether the source and the target list moved records.
+fn lists_moves(gateway: &mut Gateway) -> [bool; 2] {
+    gateway.catch_up();
+    [gateway.problems(), gateway.centre.problems()].map(|kinds| kinds.contains(&"records_moved"))
+}
+
+fn dismiss(target: Option<&str>) -> Request {
+    Request::Backlogs {
+        action: BacklogAction::Dismiss,
+        target: target.map(str::to_owned),
+    }
+}
+
+#[test]
+fn each_new_source_moves_a_differing_record_once() {
+    for is_logged in [true, false] {
+        let options = Options {
+            is_logged,
+            ..Options::default()
+        };
+        let mut gateway = with_days(options, &json!({"mon": {"high": -4}}));
+        replace(&mut gateway);
+        write(&mut gateway, "now.days.tue", &json!({"high": -21}));
+        gateway.centre.set("site.days.mon.note", "door open");
+        gateway.centre.restart();
+        assert_eq!(lists_moves(&mut gateway), [false; 2]);
+
+        write(&mut gateway, "now.days.mon", &json!({"high": -19}));
+        write(&mut gateway, "now.days.mon.high", &json!(-18));
+        write(&mut gateway, "now.days.mon", &json!({"high": -17}));
+        gateway.remove("now.days.mon");
+        write(&mut gateway, "now.days.mon", &json!({"high": -16}));
+        assert_eq!(lists_moves(&mut gateway), [true; 2]);
+
+        replace(&mut gateway);
+        write(&mut gateway, "now.days.mon", &json!({"high": -20}));
+        let expected = json!({
+            "mon": {"high": -20}, "mon-2": {"high": -4, "note": "door open"}, "mon-3": {"high": -16}, "tue": {"high": -21},
+        });
+        assert_eq!(archive(&gateway), expected);
+        let problems = gateway.centre.store.problems(gateway.now);
+        let message = &problems[0].message;
+        assert!(
+            message.ends_with("site.days.mon-3, site.days.mon-2"),
+            "{message}"
+        );
+    }
+}
+
+#[test]
+fn a_new_source_continues_an_equal_record_without_repeating_it() {
+    let days = json!({"mon": {"high": -4, "doors": [{"n": 1}, {"n": 2}]}, "tue": 7});
+    let mut gateway = with_days(Options::default(), &days);
+    let revision = gateway.centre.revision().number;
+    replace(&mut gateway);
+    write(&mut gateway, "now.days", &days);
+    assert_eq!(gateway.centre.revision().number, revision);
+    write(&mut gateway, "now.days.mon.high", &json!(-3));
+    assert_eq!(gateway.centre.shown("site.days.mon.high").unwrap(), "-3");
+    assert_eq!(archive(&gateway).as_object().unwrap().len(), 2);
+    assert_eq!(lists_moves(&mut gateway), [false; 2]);
+}
+
+#[test]
+fn records_that_span_messages_are_compared_whole() {
+    let days = |last: i64| -> Json {
+        let day = |n| {
+            (
+                format!("d{n}"),
+                json!({"a": n, "b": n, "c": n, "d": if n == 1_999 { last } else { 0 }}),
+            )
+        };
+        (0..2_000).map(day).collect()
+    };
+    let mut gateway = with_days(Options::default(), &days(1));
+    replace(&mut gateway);
+    write(&mut gateway, "now.days", &days(2));
+    gateway.ask(BacklogAction::Repair);
+    gateway.catch_up();
+    let mut expected = days(2);
+    expected["d1999-2"] = days(1)["d1999"].take();
+    assert!(archive(&gateway) == expected);
+}
+
+#[test]
+fn lost_answers_and_restarts_move_nothing_twice() {
+    let mut gateway = with_days(Options::default(), &json!({"mon": {"high": -4}}));
+    replace(&mut gateway);
+    gateway.catch_up();
+    gateway.edit(set("now.days.mon.high", -19));
+    while gateway.centre.shown("site.days.mon-2.high").is_none() {
+        let mut requests = gateway.errands.iter().map(|(_, request)| request);
+        gateway.round_trip(requests.any(|request| matches!(request, Request::Write(_))));
+        gateway.persist();
+        gateway.pass_ms(100);
+    }
+    gateway.centre.restart();
+    assert_eq!(lists_moves(&mut gateway), [true; 2]);
+    gateway.restart();
+    assert_eq!(gateway.problems(), ["records_moved"]);
+    write(&mut gateway, "now.days.mon", &json!({"high": -18}));
+    let expected = json!({"mon": {"high": -18}, "mon-2": {"high": -4}});
+    assert_eq!(archive(&gateway), expected);
+}
+
+#[test]
+fn a_dismissal_at_either_end_clears_both_until_the_next_move() {
+    for is_at_centre in [true, false] {
+        let mut gateway = with_days(Options::default(), &json!({"mon": 1, "tue": 2}));
+        replace(&mut gateway);
+        write(&mut gateway, "now.days.mon", &json!(3));
+        assert_eq!(lists_moves(&mut gateway), [true; 2]);
+        if is_at_centre {
+            gateway.ask_centre(dismiss(None)).unwrap();
+        } else {
+            gateway.ask(BacklogAction::Dismiss);
+        }
+        gateway.centre.restart();
+        gateway.restart();
+        assert_eq!(lists_moves(&mut gateway), [false; 2]);
+        write(&mut gateway, "now.days.mon-2", &json!(4));
+        assert_eq!(lists_moves(&mut gateway), [true; 2]);
+        let expected = json!({"mon": 3, "mon-2": 4, "mon-2-2": 1, "tue": 2});
+        assert_eq!(archive(&gateway), expected);
+    }
+}
+
+#[test]
+fn a_source_keeps_the_records_that_it_has_sent_before_the_target_knew_it() {
+    let mut gateway = Gateway::new(Options::default());
+    write(&mut gateway, "now.days.mon", &json!({"high": -4}));
+    gateway.options.mode = ForwardMode::Keep;
+    gateway.options.records = Some("now.days.*");
+    gateway.restart();
+    write(&mut gateway, "now.days.mon", &json!({"low": -9}));
+    assert_eq!(archive(&gateway), json!({"mon": {"low": -9}}));
+}
+
+#[test]
+fn a_list_stays_a_list_if_an_item_moves() {
+    let mut gateway = with_days(Options::default(), &json!({}));
+    for n in [1, 2] {
+        replace(&mut gateway);
+        gateway.edit(set("now.days.0.n", n));
+        let attributes = [("_json".parse().unwrap(), "list".into())]
+            .into_iter()
+            .collect();
+        let path = path("now.days");
+        gateway.edit(Edit::SetAttributes { path, attributes }.into());
+        gateway.catch_up();
+    }
+    let mut items = archive(&gateway).as_array().unwrap().clone();
+    items.sort_by_key(Json::to_string);
+    assert_eq!(items, [json!({"n": 1}), json!({"n": 2})]);
+}
+
+fn sources(centre: &Bench) -> Vec<SourceReport> {
+    centre.store.sources(centre.now)
+}
+
+/// Lets time pass at both ends, and returns the number of requests of the gateway.
+fn idle(gateway: &mut Gateway, minutes: u64) -> usize {
+    let mut requests = 0;
+    for _ in 0..minutes {
+        gateway.centre.pass_ms(MINUTE_MS);
+        gateway.pass_ms(MINUTE_MS);
+        requests += gateway.errands.len();
+        gateway.round_trip(false);
+        gateway.persist();
+    }
+    requests
+}
+
+#[test]
+fn an_idle_source_is_heard_and_a_dead_one_is_silent_until_it_is_dismissed() {
+    for is_logged in [true, false] {
+        let mut gateway = Gateway::new(Options {
+            is_logged,
+            ..Options::default()
+        });
+        gateway.catch_up();
+        assert!(idle(&mut gateway, 60) <= 6);
+        let [source] = &sources(&gateway.centre)[..] else {
+            panic!("one source is listed");
+        };
+        assert_eq!(source.source, "gateway/main/orders/now.**");
+        assert!(source.heard_age_ms <= 10 * MINUTE_MS && !source.is_silent);
+        let target = source.target.clone();
+        write(&mut gateway, "now.count", &json!(1));
+        assert_eq!(sources(&gateway.centre)[0].heard_age_ms, 0);
+
+        gateway.centre.pass_ms(60 * MINUTE_MS);
+        gateway.centre.restart();
+        let source = &sources(&gateway.centre)[0];
+        assert!(source.is_silent && source.heard_age_ms / MINUTE_MS == 60);
+        gateway.ask_centre(dismiss(Some(&target))).unwrap();
+        gateway.centre.restart();
+        assert_eq!(sources(&gateway.centre), []);
+        idle(&mut gateway, 11);
+        assert!(!sources(&gateway.centre)[0].is_silent);
+    }
+}
+
+#[test]
+fn the_problems_of_a_node_come_and_go_at_the_target() {
+    let mut gateway = with_days(Options::default(), &json!({"mon": 1}));
+    for (kinds, names) in [(&[ProblemKind::DiskLow][..], &["disk_low"][..]), (&[], &[])] {
+        gateway.store.note_node_problems(kinds);
+        gateway.catch_up();
+        gateway.centre.restart();
+        assert_eq!(sources(&gateway.centre)[0].problems, names);
+    }
+}
+
+#[test]
+fn a_thousand_sources_with_gaps_fit() {
+    let mut centre = Bench::logged();
+    for site in 0..1_000_u64 {
+        let notice = GapNotice {
+            path: path(&format!("s{site}")),
+            source: format!("s{site}/main/main/**"),
+            incarnation: Incarnation(1),
+            cause: Some("the backlog was full".to_owned()),
+            is_repairing: false,
+            sender: *site.to_le_bytes().first_chunk().unwrap(),
+            problems: vec![ProblemKind::ForwardGap],
+            dismissed_moves: 0,
+        };
+        centre
+            .ask(remote(), Request::Gap(Box::new(notice)))
+            .unwrap();
+    }
+    centre.restart();
+    assert_eq!(
+        (sources(&centre).len(), centre.problems().len()),
+        (1_000, 1_000)
+    );
+}
