@@ -74,6 +74,18 @@ pub(crate) fn encode(answer: &Answer) -> Vec<u8> {
     codec::encode(&stored, ANSWER_BYTES_MAX).unwrap_or_default()
 }
 
+/// Returns the answer to a batch that has skipped edits, without its details. Empty: the answer is of another kind.
+pub(crate) fn only_skipped(bytes: &[u8]) -> Vec<u8> {
+    match codec::decode(bytes, ANSWER_BYTES_MAX) {
+        Ok(StoredAnswer::Written(stored)) if stored.skipped > 0 => {
+            let mut outcome = WriteOutcome::at(stored.revision);
+            outcome.skipped = stored.skipped;
+            encode(&Ok(Reply::Written(outcome)))
+        }
+        _ => Vec::new(),
+    }
+}
+
 pub(crate) fn decode(bytes: &[u8]) -> Result<Answer, DecodeError> {
     Ok(match codec::decode(bytes, ANSWER_BYTES_MAX)? {
         StoredAnswer::WordedReply(reply) => Ok(reply.into()),

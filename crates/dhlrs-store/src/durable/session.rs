@@ -36,7 +36,7 @@ pub(crate) struct Session {
     pub(crate) opener: Opener,
     pub(crate) last_counter: u64,
     /// The commit group number and encoded answer for each recent counter, consecutive up to `last_counter`. A
-    /// checkpoint stores 0 as the commit group number, because all its content is durable.
+    /// checkpoint stores 0 as the commit group number, because all its content is durable. An empty answer is forgotten.
     pub(crate) answers: VecDeque<(u64, Vec<u8>)>,
     /// The value of `Sessions::uses` when the session was last used. The session with the smallest value has been idle
     /// longest.

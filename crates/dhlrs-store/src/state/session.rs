@@ -9,10 +9,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use dhlrs_path::NodeName;
 
 use crate::config::FORWARDS_MAX;
+use crate::durable::answer::only_skipped;
 use crate::durable::session::{Opener, Session, SessionId, SessionImage};
 
 /// The maximum number of answers kept for one session.
 pub const SESSION_ANSWERS_MAX: usize = 1_024;
+/// A session remembers for this many writes that a batch has skipped edits. That exceeds the window of a forward, which
+/// must learn of each refusal even if it has lost the answers.
+const SESSION_SKIPS_WRITES_MAX: usize = 20_000;
 /// The maximum number of sessions per source: the source's own sessions, and the sessions of its forwards to this
 /// store. If the session of a forward is dropped, the forward sends its unanswered messages twice.
 pub const SOURCE_SESSIONS_MAX: usize = 4 + 2 * FORWARDS_MAX;
@@ -71,11 +75,11 @@ impl Sessions {
         }
         let back = usize::try_from(session.last_counter - counter).unwrap_or(usize::MAX);
         match session.answers.iter().nth_back(back) {
-            Some((ticket, answer)) => Verdict::Kept {
+            Some((ticket, answer)) if !answer.is_empty() => Verdict::Kept {
                 answer: answer.clone(),
                 ticket: *ticket,
             },
-            None => Verdict::Forgotten,
+            _ => Verdict::Forgotten,
         }
     }
 
@@ -172,8 +176,15 @@ impl Sessions {
         session.last_counter = counter;
         self.answer_bytes += answer.len();
         session.answers.push_back((ticket, answer));
-        if session.answers.len() > SESSION_ANSWERS_MAX
-            && let Some((_, dropped)) = session.answers.pop_front()
+        let answers = &mut session.answers;
+        if let Some((_, old)) = answers.iter_mut().nth_back(SESSION_ANSWERS_MAX) {
+            self.answer_bytes -= old.len();
+            *old = only_skipped(old);
+            self.answer_bytes += old.len();
+        }
+        while answers.len() > SESSION_ANSWERS_MAX
+            && (answers[0].1.is_empty() || answers.len() > SESSION_SKIPS_WRITES_MAX)
+            && let Some((_, dropped)) = answers.pop_front()
         {
             self.answer_bytes -= dropped.len();
         }

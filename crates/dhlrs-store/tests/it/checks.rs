@@ -230,7 +230,16 @@ fn a_batch_skips_all_edits_of_a_failing_record_and_no_others() {
         as_batch(intent);
         intent.cause = vec![SubscriberId([1; 16])];
     });
-    assert_eq!(forwarded.unwrap().skipped, 2);
+    let forwarded = forwarded.unwrap();
+    assert_eq!(forwarded.skipped, 2);
+    assert_eq!(forwarded.refused, ["stock.a"]);
+    // A forward reports its refusals itself.
+    assert_eq!(bench.problems(), [""; 0]);
+    let reaction = send(&mut bench, vec![set("stock.a.count", -1)], |intent| {
+        intent.atomic = true;
+        intent.cause = vec![SubscriberId([1; 16])];
+    });
+    assert!(reaction.is_err());
     assert_eq!(bench.problems(), ["changes_refused"]);
     bench.restart();
     let shown = ["a.count", "b.name", "c.count", "d.count"]

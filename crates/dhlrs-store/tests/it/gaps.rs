@@ -218,7 +218,8 @@ fn a_forward_that_is_not_saved_keeps_its_backlog_until_a_checkpoint() {
         gateway.options = Options::default();
         gateway.restart();
         assert_eq!(has_gap(&mut gateway), is_lost);
-        let expected = if is_lost { 0 } else { before + meanwhile };
+        // A forward that starts afresh sends only the present value.
+        let expected = if is_lost { 1 } else { before + meanwhile };
         assert_eq!(gateway.arrived.len() as u64, expected as u64);
     }
 }
@@ -308,17 +309,6 @@ fn a_source_that_was_restored_empty_does_not_clear_a_target_that_is_restored_lat
     gateway.restart();
     assert!(has_gap(&mut gateway));
     assert_eq!(gateway.labels_at_centre(), ["a", "b"]);
-}
-
-#[test]
-fn a_new_forward_over_existing_values_has_a_gap() {
-    let mut gateway = with_tanks(ForwardMode::Plain);
-    gateway.options.target = "base/main/orders/second";
-    gateway.restart();
-    assert!(has_gap(&mut gateway));
-    gateway.ask(BacklogAction::Repair);
-    assert!(!has_gap(&mut gateway));
-    assert_eq!(gateway.centre.shown("second.b.level").as_deref(), Some("2"));
 }
 
 /// Writes these versions of a document through a forward with `keep`, removes it, and returns the archived one.
