@@ -86,7 +86,7 @@ fn the_status_shows_the_refused_changes_of_forwards_and_rules() {
     until("the forward is reported", || {
         run("status")
             .out
-            .contains("failed a check: 1. The last: stock.tea fails")
+            .contains("has refused at `stock.tea`: stock.tea fails")
     });
     assert_eq!(
         run("get //main/stock").ok().replace('\n', ""),
@@ -96,7 +96,7 @@ fn the_status_shows_the_refused_changes_of_forwards_and_rules() {
     until("the rule is reported", || {
         run("status")
             .out
-            .contains("failed a check: 2. The last: stock.oat fails")
+            .contains("failed a check: 1. The last: stock.oat fails")
     });
 }
 

@@ -87,6 +87,7 @@ mod texts;
 mod topic_checkpoints;
 mod translation;
 mod watches;
+mod whole_copies;
 mod whole_records;
 mod wide_bags;
 mod withdrawn;

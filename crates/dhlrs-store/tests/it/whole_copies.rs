@@ -6,7 +6,6 @@ use dhlrs_wire::{BacklogAction, RefusalKind, Request};
 use crate::bench::{path, set};
 use crate::gateway::{Gateway, Options};
 
-
 /// A gateway that has these records, and then gets its forward.
 fn beginning_late(options: Options, records: &[(&str, &str)]) -> Gateway {
     let mut gateway = Gateway::new(Options {
@@ -139,7 +138,11 @@ fn from_now_leaves_the_present_values_out() {
 
 #[test]
 fn a_refused_record_of_the_first_copy_does_not_hold_back_its_neighbours() {
-    let records = [("a", r#"{"x":1}"#), ("b", r#"{"x":200}"#), ("c", r#"{"x":3}"#)];
+    let records = [
+        ("a", r#"{"x":1}"#),
+        ("b", r#"{"x":200}"#),
+        ("c", r#"{"x":3}"#),
+    ];
     let mut gateway = beginning_late(Options::default(), &records);
     require(&mut gateway, "x < 100");
     settle(&mut gateway, true);
@@ -175,7 +178,10 @@ fn a_refused_record_arrives_with_its_latest_content_after_restarts_of_both_ends(
         assert_eq!(gateway.centre.problems(), ["forward_gap"]);
         gateway.edit(set("now.b.x", 20));
         settle(&mut gateway, false);
-        assert_eq!(at_centre(&gateway), ["a: x=1 y=1", "b: x=20 y=2", "c: x=3 y=3"]);
+        assert_eq!(
+            at_centre(&gateway),
+            ["a: x=1 y=1", "b: x=20 y=2", "c: x=3 y=3"]
+        );
     }
 }
 
@@ -200,7 +206,9 @@ fn a_refusal_ends_when_it_is_dismissed_at_either_end() {
         let action = BacklogAction::Dismiss;
         if is_at_centre {
             let target = None;
-            gateway.ask_centre(Request::Backlogs { action, target }).unwrap();
+            gateway
+                .ask_centre(Request::Backlogs { action, target })
+                .unwrap();
         } else {
             gateway.ask(action);
         }

@@ -34,7 +34,7 @@ const MESSAGE_BYTES_MIN: usize = 1 << 10;
 /// The size in bytes from which a message may end, after quick answers.
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// A subtree of up to this many bytes is never cut between messages, because the target may check it as one record.
-const RECORD_BYTES_MAX: usize = 8 << 10;
+const UNCUT_BYTES_MAX: usize = 8 << 10;
 /// A smaller edit counts as this many bytes, so that a message has at most [`EDITS_MAX`] edits.
 const EDIT_BYTES_MIN: usize = PAGE_BYTES_MAX / EDITS_MAX;
 
@@ -418,7 +418,7 @@ impl Comparison {
     /// Returns the number of edits in the next message. From its least size on, the message ends before the edit that is
     /// nearest to the root. That edit is in no subtree that is smaller than the searched range.
     fn look_ahead(&mut self) -> usize {
-        let bytes_max = self.message_bytes + self.message_bytes.max(RECORD_BYTES_MAX);
+        let bytes_max = self.message_bytes + self.message_bytes.max(UNCUT_BYTES_MAX);
         let mut bytes = 0;
         let mut end: Option<(usize, usize)> = None;
         for count in 0.. {
