@@ -326,6 +326,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Untyped
         | Extra::FromTopic
         | Extra::Archived(_)
+        | Extra::FileScope(_)
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

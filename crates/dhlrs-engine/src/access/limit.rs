@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use dhlrs_document::written_hashes;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_store::RESTORED_WITH_REACTIONS;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{
-    BlobRequest, ControlRequest, ReadTree, Refusal, RefusalKind, Request, RequestEffect,
-    RequestTarget, WriteOrigin, WritePurpose, views,
+    BlobRequest, ControlRequest, EXTRAS_MAX, Extra, ReadTree, Refusal, RefusalKind, Request,
+    RequestEffect, RequestTarget, WriteOrigin, WritePurpose, views,
 };
 
 /// The maximum number of bytes of a process name that are kept before the hash in [`Limit::source`].
@@ -116,6 +117,46 @@ impl Limit {
             intent.reason = Some(RESTORED_WITH_REACTIONS.to_owned());
         }
         Ok(())
+    }
+
+    /// Adds the key's scopes to each write that refers to files. Only the store knows the paths of those files.
+    pub(crate) fn add_file_scopes(
+        &self,
+        request: &mut Request,
+        store: &StoreName,
+        ends_here: bool,
+    ) {
+        let intents = match request {
+            Request::Write(intent) => std::slice::from_mut(&mut **intent),
+            Request::Writes(intents) => intents,
+            _ => return,
+        };
+        let readable = self.principal.scope(Right::Read, ends_here);
+        if readable.covers(store, &Path::ROOT) {
+            return;
+        }
+        for intent in intents {
+            // A key that relays the write may have added narrower scopes.
+            intent.extras.retain(
+                |extra| !matches!(extra, Extra::FileScope(path) if !readable.covers(store, path)),
+            );
+            let has_scope = intent
+                .extras
+                .iter()
+                .any(|extra| matches!(extra, Extra::FileScope(_)));
+            if !has_scope
+                && intent
+                    .edits
+                    .iter()
+                    .any(|guarded| !written_hashes(&guarded.edit).is_empty())
+            {
+                let places = readable.places_in(store.as_str());
+                let room = EXTRAS_MAX.saturating_sub(intent.extras.len()).max(1);
+                intent
+                    .extras
+                    .splice(..0, places.take(room).cloned().map(Extra::FileScope));
+            }
+        }
     }
 
     /// Checks whether a request may be sent to the key.

@@ -84,6 +84,9 @@ impl Router<'_> {
                         ruled.map(|(name, _)| name),
                     )
                     .map_err(denied)?;
+                sight
+                    .limit
+                    .add_file_scopes(&mut request.body, store, ends_here);
             }
             request.source = sight
                 .limit

@@ -324,6 +324,38 @@ fn a_key_with_a_scope_attaches_a_file_of_another_scope_only_if_it_has_the_bytes(
 }
 
 #[test]
+fn a_key_with_a_scope_cannot_name_a_file_of_another_scope_through_a_relay() {
+    let mut sites = Sites::new(0);
+    let far = sites.cluster.add_node("far/p");
+    sites.cluster.add_store(far, "s", |_| {});
+    sites.cluster.connect(sites.archive, far);
+    let line = |node, right| {
+        format!("{} {right}", sites.cluster.key(node).unwrap())
+            .parse()
+            .unwrap()
+    };
+    let lines: [KeyLine; 2] = [line(sites.shop, "write nodes s/in"), line(far, "admin")];
+    sites
+        .cluster
+        .local(sites.archive, Input::Access(AccessList::new(&lines)));
+    sites.cluster.attach(far, "s", "private", b"secret");
+    sites.cluster.run_for(10_000);
+    for (bytes, refusal) in [(b"secret", Some(RefusalKind::NoBlob)), (b"public", None)] {
+        let attributes = sites.cluster.put_file(sites.shop, "s", bytes);
+        let name = Edit::SetAttributes {
+            path: "in.file".parse().unwrap(),
+            attributes,
+        };
+        let call = sites
+            .cluster
+            .write(sites.shop, "far/p/s", vec![name.into()], 5_000);
+        sites.cluster.run_for(1_000);
+        let answer = sites.cluster.answer(call).unwrap().as_ref();
+        assert_eq!(answer.err().map(dhlrs_wire::Refusal::kind), refusal);
+    }
+}
+
+#[test]
 fn a_mirror_of_a_mirror_fetches_a_file_of_its_path_when_it_is_read_and_keeps_it() {
     let mut sites = Sites::new(0);
     let (shop, archive) = (sites.shop, sites.archive);

@@ -9,8 +9,7 @@ use dhlrs_document::{blob_of, written_hashes};
 use dhlrs_feed::{Cell, Payload, TreeOp};
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_reducer::{FieldRecords, Verdict};
-use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{BlobRequest, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{BlobRequest, Extra, Intent, Refusal, RefusalKind};
 
 use crate::machine::Store;
 use crate::request::Caller;
@@ -92,23 +91,6 @@ impl Store {
         Some((source.clone(), holder.path()))
     }
 
-    /// Returns the paths of the files that a neighbour may attach without delivering them. `None`: it may attach all files.
-    pub(super) fn file_scopes(
-        &self,
-        caller: &Caller,
-        principal: Option<&Principal>,
-    ) -> Option<Vec<Path<'static>>> {
-        let (principal, name) = (principal?, &self.state.config.name);
-        let scopes = [Right::Read, Right::Write].map(|right| principal.scope(right, true));
-        let is_limited = caller.neighbour.is_some()
-            && self.kind.strong().is_none()
-            && !scopes.iter().any(|scope| scope.covers(name, &Path::ROOT));
-        let places = scopes
-            .iter()
-            .flat_map(|scope| scope.places_in(name.as_str()));
-        is_limited.then(|| places.cloned().collect())
-    }
-
     /// Refuses a write that refers to a file outside its writer's scopes, unless the writer has delivered the file. A
     /// mirror or a forward would hand the file out. `O(bag nodes)` for a file that is not delivered.
     pub(super) fn check_written_files(
@@ -117,7 +99,11 @@ impl Store {
         intent: &Intent,
     ) -> Result<(), Refusal> {
         let (files, tree) = (self.state.files.get_mut(), &self.state.head.bag);
-        if files.delivered.is_empty() && files.writer_scopes.is_none() {
+        let scopes = Vec::from_iter(intent.extras.iter().filter_map(|extra| match extra {
+            Extra::FileScope(scope) => Some(scope),
+            _ => None,
+        }));
+        if files.delivered.is_empty() && scopes.is_empty() || self.kind.strong().is_some() {
             return Ok(());
         }
         for edit in intent.edits.iter().map(|guarded| &guarded.edit) {
@@ -136,7 +122,7 @@ impl Store {
                     let mut nodes = tree.stored_node(path).into_iter().flat_map(whole);
                     nodes.any(|node| node.attributes().get(BLOB).and_then(hash) == Some(written))
                 };
-                if let Some(scopes) = &files.writer_scopes
+                if !scopes.is_empty()
                     && !scopes.iter().any(|scope| is_below(scope))
                     && is_below(&Path::ROOT)
                 {

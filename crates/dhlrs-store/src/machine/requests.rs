@@ -40,16 +40,11 @@ impl Store {
             Request::OpenSession => open_session(state, id, caller, out),
             Request::CloseSession { session } => close_session(state, id, caller, session, out),
             Request::Write(intent) => {
-                self.state.files.get_mut().writer_scopes =
-                    self.file_scopes(caller, principal.as_deref());
-                if principal
-                    .is_some_and(|principal| !principal.writes_whole(&self.state.config.name))
-                {
-                    self.state.checks.writer = CheckedWriter::Scoped;
+                if principal.is_some_and(|principal| !principal.writes_whole(&state.config.name)) {
+                    state.checks.writer = CheckedWriter::Scoped;
                 }
                 self.write(now, id, caller, &intent, out);
                 self.state.checks.writer = CheckedWriter::Trusted;
-                self.state.files.get_mut().writer_scopes = None;
             }
             Request::Read(read)
                 if read.tree == ReadTree::Present

@@ -8,6 +8,7 @@ use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision};
 
 use crate::port::provenance::Upstream;
 use crate::request::{Caller, RequestId};
+use crate::serving::forward::order::{Side, sibling};
 use crate::serving::forward::translate::{Region, regions_of};
 
 /// The longest time in ms for which a poll waits for a change.
@@ -90,9 +91,7 @@ fn regions_and_sorts<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Vec<R
 
 /// Returns the position of a bag node among its stored siblings.
 pub(crate) fn position_of(node: &BagNode<'_>) -> Position {
-    let earlier = (0..i64::try_from(node.index()).unwrap_or(0)).rev();
-    let mut earlier = earlier.filter_map(|index| node.parent()?.child_at(index));
-    let previous = earlier.find(|sibling| !sibling.is_overlay());
+    let previous = sibling(*node, Side::After);
     previous.map_or(Position::First, |sibling| {
         Position::AfterLabel(sibling.label().clone())
     })

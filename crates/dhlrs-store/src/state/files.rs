@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use dhlrs_bag::{BagNode, NodeId, Tree};
 use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_document::blob_of;
-use dhlrs_path::{NodeName, Path};
+use dhlrs_path::NodeName;
 
 /// The maximum number of recent uploads that a store remembers.
 const KNOWN_UPLOADS_MAX: usize = 4_096;
@@ -17,8 +17,6 @@ pub(crate) struct KnownFiles {
     pub(crate) uploads: VecDeque<BlobId>,
     /// The files that a forward's source has proven to have, until it writes their bag nodes. The newest is last.
     pub(crate) delivered: VecDeque<(NodeName, BlobHash)>,
-    /// The scopes of the key whose write is being validated. `None`: the writer may read every file.
-    pub(crate) writer_scopes: Option<Vec<Path<'static>>>,
     /// One bag node for each file, as of the last scan. An entry can be out of date.
     holders: BTreeMap<BlobId, NodeId>,
     /// The revision of the last scan. `None`: no write has needed one.

@@ -62,6 +62,7 @@ impl Guards<'_> {
             | Extra::Untyped
             | Extra::FromTopic
             | Extra::Archived(_)
+            | Extra::FileScope(_)
             | Extra::Whole(_)
             | Extra::Add { .. }
             | Extra::Expire { .. }

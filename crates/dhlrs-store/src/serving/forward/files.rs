@@ -14,6 +14,7 @@ use crate::durable::chunk::ForwardPayload;
 use crate::durable::gap::GapCause;
 use crate::port::Output;
 use crate::request::ErrandId;
+use crate::serving::forward::report::is_repairing;
 use crate::serving::forward::sender::{Sending, TIMEOUT_MS, is_passing};
 use crate::serving::forward::translate::Way;
 use crate::serving::forward::{Errand, Forwards};
@@ -36,7 +37,7 @@ pub(super) struct Files {
     active: BTreeMap<ErrandId, Transfer>,
     /// The number of failed attempts since the last delivered piece.
     failures: u32,
-    /// Whether a file was skipped during the pending comparison, which therefore must not close the gap.
+    /// Whether a file was skipped during the pending repair or first copy, which therefore must not close the gap.
     has_skipped: bool,
 }
 
@@ -226,7 +227,7 @@ impl Sending<'_> {
         if files.has_skipped && outlet.gaps.open.is_none() {
             outlet.open_gap(GapCause::Files);
         }
-        files.has_skipped &= outlet.gaps.goal.is_some() || outlet.gaps.awaits_first_copy();
+        files.has_skipped &= is_repairing(&outlet.gaps) || outlet.gaps.awaits_first_copy();
     }
 }
 
