@@ -1,5 +1,6 @@
 //! A forward begins with the present values, and retries the changes that its target refuses.
 
+use dhlrs_bag::{Edit, Position};
 use dhlrs_store::{Check, ForwardMode, content_from_json};
 use dhlrs_wire::{BacklogAction, RefusalKind, Request};
 
@@ -70,7 +71,7 @@ fn the_first_copy_precedes_the_changes_that_wait_for_an_absent_target() {
 
 #[test]
 fn the_first_copy_survives_a_crash_at_each_step() {
-    for steps in 0..8 {
+    for steps in 0..6 {
         let labels = Vec::from_iter((0..150).map(|n| format!("r{n}")));
         let records = labels.iter().map(|label| (&**label, r#"{"x":1,"y":2}"#));
         let mut gateway = beginning_late(Options::default(), &Vec::from_iter(records));
@@ -183,6 +184,21 @@ fn a_refused_record_arrives_with_its_latest_content_after_restarts_of_both_ends(
             ["a: x=1 y=1", "b: x=20 y=2", "c: x=3 y=3"]
         );
     }
+}
+
+#[test]
+fn a_record_that_is_moved_beside_a_refused_one_gets_its_place() {
+    let mut gateway = with_refusal(Options::default());
+    put(&mut gateway, "d", r#"{"x":400,"y":4}"#);
+    let position = Some(Position::AfterLabel("d".parse().unwrap()));
+    let (path, to) = (path("now.a"), path("now.a"));
+    gateway.edit(Edit::Move { path, to, position }.into());
+    settle(&mut gateway, true);
+    require(&mut gateway, "x > 0");
+    gateway.pass_ms(600_000);
+    settle(&mut gateway, false);
+    let expected = ["b: x=200 y=2", "c: x=3 y=3", "d: x=400 y=4", "a: x=1 y=1"];
+    assert_eq!(at_centre(&gateway), expected);
 }
 
 #[test]

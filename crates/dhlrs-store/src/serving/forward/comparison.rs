@@ -28,6 +28,7 @@ use crate::serving::forward::refusals::{Refusals, Resend};
 use crate::serving::forward::sender::is_passing;
 use crate::serving::forward::translate::node_edit;
 use crate::serving::forward::window::Message;
+use crate::serving::records::stored_children;
 
 /// The size in bytes from which the first message may end. A slow link must carry it in time.
 const MESSAGE_BYTES_MIN: usize = 1 << 10;
@@ -120,9 +121,12 @@ impl Comparison {
     ) -> Self {
         let top = forward.pattern.literal_prefix().into_owned();
         let mut tried = outlet.refusals.clone();
-        tried.paths.retain(|_, resend| match task {
+        tried.paths.retain(|top, resend| match task {
             Task::Check | Task::Fill => false,
             Task::SendValues => *resend != Resend::Whole,
+            Task::Retry if *resend == Resend::Order => {
+                !outlet.refusals.contents().any(|path| path.starts_with(top))
+            }
             Task::Retry | Task::MakeEqual => true,
         });
         let subtrees = match task {
@@ -136,9 +140,9 @@ impl Comparison {
         let record_depth = (outlet.records.as_ref()).map_or(usize::MAX, |own| own.steps().count());
         refusals.has_lost = task == Task::Retry
             && outlet.mode == ForwardMode::Keep
-            && subtrees.iter().any(|(path, _)| {
+            && subtrees.iter().any(|(path, resend)| {
                 let record = path.head(path.depth().min(record_depth));
-                tree.stored_node(&record).is_none()
+                *resend != Resend::Order && tree.stored_node(&record).is_none()
             });
         let mut comparison = Self {
             task,
@@ -325,6 +329,7 @@ impl Comparison {
         if is_refused {
             self.refusals.add(edits, &answer);
         }
+        self.refusals.add_disordered(edits);
         let (session, counter) = (*session, *counter);
         self.next_message(session, counter + 1)
     }
@@ -469,6 +474,14 @@ impl Comparison {
             }
             let (top, resend) = self.subtrees.get(self.begun)?.clone();
             self.begun += 1;
+            if resend == Resend::Order {
+                let bag = self.tree.stored_node(&top);
+                let children = bag.iter().flat_map(stored_children);
+                let placements =
+                    children.filter_map(|child| placement(&self.forward, child, Side::After));
+                self.queued.extend(placements.map(|guarded| guarded.edit));
+                continue;
+            }
             match self
                 .forward
                 .path_at_target(&top)
@@ -490,7 +503,7 @@ impl Comparison {
         self.queued.extend(after.map(|guarded| guarded.edit));
         let is_retried = |node: &BagNode<'_>| {
             let there = self.forward.path_at_target(&node.path());
-            there.is_some_and(|there| self.tried.paths.contains_key(&there))
+            there.is_some_and(|there| self.tried.has_content_at(&there))
         };
         // Below the top, the later siblings are not in their places yet.
         let (top, _) = self.subtrees.get(self.begun.checked_sub(1)?)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, Value};
+use dhlrs_bag::{Content, Edit, GuardedEdit, Position, Precondition, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::{Answer, REFUSED_PATHS_MAX, RefusalKind, Reply};
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,8 @@ use crate::state::head::Head;
 /// How a subtree is sent. Each variant includes the effect of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Resend {
+    /// Only the order of the top's children is sent, once no other path below the top is refused.
+    Order,
     /// The target writes only the data that it lacks.
     Lacking,
     Values,
@@ -90,12 +92,44 @@ impl Refusals {
         let named = Vec::from_iter(named.iter().filter_map(|text| Path::parse(text).ok()));
         for edit in edits {
             let path = written_path(&edit.edit);
-            if let Some(resend) = resend(edit)
-                && (named.is_empty() || named.iter().any(|top| path.starts_with(top)))
-            {
-                self.insert(path.into_owned(), resend, &reason);
+            if named.is_empty() || named.iter().any(|top| path.starts_with(top)) {
+                let resend = resend(edit);
+                let bag = path.parent().filter(|_| resend == Resend::Order);
+                self.insert(bag.unwrap_or(path.borrowed()).into_owned(), resend, &reason);
             }
         }
+    }
+
+    /// Adds the bags in which a message places a child beside a refused one. The target may have ignored that placement.
+    pub(super) fn add_disordered(&mut self, edits: &[GuardedEdit]) {
+        if self.paths.is_empty() {
+            return;
+        }
+        for GuardedEdit { edit, .. } in edits {
+            if let Edit::Move {
+                path,
+                position: Some(Position::AfterLabel(label) | Position::BeforeLabel(label)),
+                ..
+            } = edit
+                && let Some(bag) = path.parent()
+                && bag
+                    .child(label.as_str())
+                    .is_ok_and(|sibling| self.has_content_at(&sibling))
+            {
+                self.insert(bag.into_owned(), Resend::Order, &self.reason.clone());
+            }
+        }
+    }
+
+    pub(super) fn has_content_at(&self, path: &Path<'static>) -> bool {
+        self.paths
+            .get(path)
+            .is_some_and(|resend| *resend != Resend::Order)
+    }
+
+    /// Returns the paths whose content was refused, and not only their order.
+    pub(super) fn contents(&self) -> impl Iterator<Item = &Path<'static>> {
+        self.paths.keys().filter(|path| self.has_content_at(path))
     }
 
     /// Applies the result of a comparison, which has sent the paths `tried`, and has got the refusals `again`.
@@ -110,7 +144,9 @@ impl Refusals {
     }
 
     fn insert(&mut self, path: Path<'static>, resend: Resend, reason: &str) {
-        let covers = |(top, own): (&Path<'_>, &Resend)| *own >= resend && path.starts_with(top);
+        let covers = |(top, own): (&Path<'static>, &Resend)| {
+            *own >= resend && path.starts_with(top) && (*own != Resend::Order || *top == path)
+        };
         if self.has_lost || self.paths.iter().any(covers) {
             return;
         }
@@ -133,14 +169,15 @@ impl Refusals {
         let mut written = edits.iter().map(|edit| written_path(&edit.edit));
         !self.paths.is_empty()
             && written.any(|path| {
-                (self.paths.keys()).any(|top| path.starts_with(top) || top.starts_with(&path))
+                self.contents()
+                    .any(|top| path.starts_with(top) || top.starts_with(&path))
             })
     }
 
     /// Describes the refusals for people. `None`: there are none.
     pub(super) fn describe(&self) -> Option<String> {
-        let first = self.paths.keys().next()?;
-        let others = match self.paths.len() - 1 {
+        let first = self.contents().chain(self.paths.keys()).next()?;
+        let others = match self.contents().skip(1).count() {
             0 => String::new(),
             count => format!(" and {count} more"),
         };
@@ -152,10 +189,10 @@ impl Refusals {
     }
 }
 
-/// Returns how a refused edit is retried. `None`: the edit only places a bag node among its siblings.
-fn resend(guarded: &GuardedEdit) -> Option<Resend> {
-    Some(match &guarded.edit {
-        Edit::Move { .. } => return None,
+/// Returns how a refused edit is retried.
+fn resend(guarded: &GuardedEdit) -> Resend {
+    match &guarded.edit {
+        Edit::Move { .. } => Resend::Order,
         _ if guarded.precondition == Some(Precondition::Missing) => Resend::Lacking,
         Edit::Remove { .. }
         | Edit::Clear { .. }
@@ -171,5 +208,5 @@ fn resend(guarded: &GuardedEdit) -> Option<Resend> {
             Resend::Whole
         }
         _ => Resend::Values,
-    })
+    }
 }

@@ -361,6 +361,7 @@ impl Sending<'_> {
         let outlet = &mut self.running.outlet;
         mending.cancel();
         mending.timeouts = 0;
+        let is_refused_again = !comparison.refusals.paths.is_empty();
         let gaps = &mut outlet.gaps;
         match (comparison.task, gaps.open) {
             (Task::Fill, Some(GapCause::EarlierValues)) => gaps.open = None,
@@ -386,7 +387,7 @@ impl Sending<'_> {
             .replace(&comparison.tried, comparison.refusals);
         if outlet.refusals.paths.is_empty() {
             mending.retry_pause_ms = 0;
-        } else if comparison.task == Task::Retry {
+        } else if comparison.task == Task::Retry && is_refused_again {
             mending.pause_retries(self.now.monotonic_ms);
         } else {
             mending.hasten_retry(self.now.monotonic_ms);

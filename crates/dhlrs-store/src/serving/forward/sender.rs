@@ -280,7 +280,7 @@ impl Sending<'_> {
                 RefusalKind::TooLarge if !flight.message.edits.is_empty() => {
                     warn(format!("a change cannot be forwarded to {to}: {refusal}"));
                     let edits = std::mem::take(&mut flight.message.edits);
-                    return self.note_refused(&edits, &result);
+                    return self.note_refused(&edits, Some(&result));
                 }
                 _ => {
                     if !flight.message.edits.is_empty() {
@@ -291,9 +291,9 @@ impl Sending<'_> {
             },
         };
         flight.answered = true;
-        if refused > 0 || self.running.outlet.refusals.concerns(&flight.message.edits) {
+        if refused > 0 || !self.running.outlet.refusals.paths.is_empty() {
             let edits = flight.message.edits.clone();
-            self.note_refused(if refused > 0 { &edits } else { &[] }, &result);
+            self.note_refused(&edits, (refused > 0).then_some(&result));
         }
         if let Ok(Reply::Written(written)) = result {
             self.note_moves(&written);
@@ -306,12 +306,18 @@ impl Sending<'_> {
         }
     }
 
-    /// Keeps the paths of refused edits, and lets the next retry come soon.
-    fn note_refused(&mut self, edits: &[GuardedEdit], answer: &Answer) {
+    /// Keeps the paths of the edits that an answer refuses, and lets a retry come soon if the edits concern refused paths.
+    fn note_refused(&mut self, edits: &[GuardedEdit], refusing: Option<&Answer>) {
         let outlet = &mut self.running.outlet;
-        if self.setting.reports_gaps && outlet.gaps.open != Some(GapCause::Refused) {
+        if !self.setting.reports_gaps || outlet.gaps.open == Some(GapCause::Refused) {
+            return;
+        }
+        if let Some(answer) = refusing {
             outlet.refusals.add(edits, answer);
-            outlet.note_lost_refusals();
+        }
+        outlet.refusals.add_disordered(edits);
+        outlet.note_lost_refusals();
+        if outlet.refusals.concerns(edits) {
             self.running.mending.hasten_retry(self.now.monotonic_ms);
         }
     }
