@@ -285,6 +285,9 @@ fn a_counter_a_policy_and_their_mirror_go_on() {
         let tea = || json(&release.ask(&edge, &["get", "//copy/tea"]));
         until("the mirror follows", || tea()["sold"] != 16);
         assert_eq!(tea(), json(r#"{"sold":20,"peak":9}"#));
+        // The copy of a release may lack the order of its source.
+        let status = crate::mirrors::status(&release.world, &edge, "//copy");
+        assert_eq!(status["full_copies"], 1);
     }
 }
 
