@@ -233,6 +233,11 @@ impl Comparison {
                 edits,
             } => {
                 let mut edits = edits.clone();
+                // At a refused path, the target differs only because it lacks this forward's own change.
+                for GuardedEdit { edit, precondition } in &mut edits {
+                    precondition
+                        .take_if(|_| outlet.refusals.covers(&written_path(edit), Resend::Values));
+                }
                 if outlet.mode == ForwardMode::Keep {
                     ArchiveFilter::new(&self.forward, outlet.records.as_ref())
                         .with_whole_bags()

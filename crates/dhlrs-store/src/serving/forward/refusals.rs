@@ -143,11 +143,16 @@ impl Refusals {
         self.has_lost |= again.has_lost;
     }
 
+    /// Whether a retry has at least this effect at a path.
+    pub(super) fn covers(&self, path: &Path<'_>, resend: Resend) -> bool {
+        self.paths.iter().any(|(top, own)| {
+            let reaches = *own != Resend::Order || top.depth() == path.depth();
+            *own >= resend && reaches && path.starts_with(top)
+        })
+    }
+
     fn insert(&mut self, path: Path<'static>, resend: Resend, reason: &str) {
-        let covers = |(top, own): (&Path<'static>, &Resend)| {
-            *own >= resend && path.starts_with(top) && (*own != Resend::Order || *top == path)
-        };
-        if self.has_lost || self.paths.iter().any(covers) {
+        if self.has_lost || self.covers(&path, resend) {
             return;
         }
         self.is_unlogged = true;
