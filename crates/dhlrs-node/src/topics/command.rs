@@ -1,6 +1,6 @@
 //! The command in a consumed record.
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, SubscriberId};
+use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, SubscriberId, Value, marks};
 use dhlrs_path::{Dotted, Path, Pattern};
 use dhlrs_store::content_from_json;
 use dhlrs_transport::Record;
@@ -30,6 +30,8 @@ const KNOWN_HEADERS: [&str; 10] = [
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Command {
     pub(super) edit: GuardedEdit,
+    /// Removes the mark by which the replaced bag was a list or an object. `None`: the mark stays.
+    pub(super) unmarking: Option<GuardedEdit>,
     /// The store incarnation that the precondition's revision refers to.
     pub(super) incarnation: Option<Incarnation>,
     pub(super) cause: Vec<SubscriberId>,
@@ -109,12 +111,32 @@ impl Command {
             }
         };
         Ok(Self {
+            unmarking: unmarking(&edit, record.body.as_deref()),
             edit: GuardedEdit { edit, precondition },
             incarnation,
             cause: cause(record.header("cause"))?,
             id: record.header("id").map(ToOwned::to_owned),
         })
     }
+}
+
+/// Without a mark, the labels of a bag tell whether it is a list. An object with the keys of a list needs its mark.
+fn unmarking(edit: &Edit, body: Option<&[u8]>) -> Option<GuardedEdit> {
+    let Edit::Set {
+        path,
+        content: Some(Content::Branch(branch)),
+        ..
+    } = edit
+    else {
+        return None;
+    };
+    let is_object = body.is_some_and(|body| body.trim_ascii_start().starts_with(b"{"));
+    let is_numbered = branch
+        .rows()
+        .first()
+        .is_some_and(|row| row.label.as_str() == "0");
+    let (path, attributes) = (path.clone(), marks::attribute(marks::SHAPE, Value::Null));
+    (!(is_object && is_numbered)).then(|| Edit::SetAttributes { path, attributes }.into())
 }
 
 /// Refuses a Redis entry that has no body, but has a field that may be a misspelling of the body field. Other brokers
@@ -152,7 +174,6 @@ fn cause(text: Option<&str>) -> Result<Vec<SubscriberId>, String> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use dhlrs_bag::Value;
 
     use super::*;
 

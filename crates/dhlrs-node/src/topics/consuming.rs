@@ -284,6 +284,7 @@ impl<'a> Session<'a> {
             let mut edits = Vec::new();
             if !taken.is_echo {
                 edits.push(command.edit.clone());
+                edits.extend(command.unmarking.clone());
                 if let Edit::Set { path, .. } = &command.edit.edit
                     && repair.is_none()
                 {

@@ -134,3 +134,29 @@ async fn an_equal_document_is_a_record_of_each_of_its_fields_and_lists() {
     );
     assert_eq!(records[3].body.as_ref().unwrap(), r#"[{"t":1},{"t":2}]"#);
 }
+
+#[tokio::test]
+async fn a_command_replaces_an_object_by_a_list_and_a_list_by_an_object() {
+    let mesh = Mesh::default();
+    let both = |store: StoreOptions| {
+        store
+            .consume("**", ORDERS)
+            .publish("*", &format!("{SHOP}?history"))
+    };
+    let node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;
+    store(&node, "hill")
+        .set_from("list", &[[1], [2]])
+        .await
+        .unwrap();
+    let sender = Program::at(&mesh, ORDERS).await;
+    sender.send("object.0.sku", &[], Some("1")).await;
+    sender.send("object", &[], Some(r#"[{"sku":2}]"#)).await;
+    sender.send("list", &[], Some("{}")).await;
+    let history = Program::at(&mesh, SHOP).await;
+    let expected = [("list", "{}"), ("object", r#"[{"sku":2}]"#)]
+        .map(|(key, body)| (key.to_owned(), body.to_owned()));
+    until_async("the new shapes", || async {
+        history.folded().await.0 == std::collections::BTreeMap::from(expected.clone())
+    })
+    .await;
+}
