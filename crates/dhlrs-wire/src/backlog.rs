@@ -64,6 +64,8 @@ pub struct GapNotice {
     pub problems: Vec<ProblemKind>,
     /// The source's [`MovedRecords::dismissed`](crate::MovedRecords::dismissed).
     pub dismissed_moves: u64,
+    /// Whether the idle forward sends probes. One from a store in memory does not until it has written.
+    pub sends_probes: bool,
 }
 
 /// The request with which a forward finds out whether its source or its target has gone back to an older state.

@@ -224,7 +224,9 @@ impl Step<'_> {
                     .collect();
                 if status.phase != PartPhase::Starting {
                     status.backlogs = store.backlogs(self.router.now);
-                    status.sources = store.sources(self.router.now);
+                    status.sources = store.sources(self.router.now, |node| {
+                        node == peers.node() || peers.routes().next_hop(node).is_some()
+                    });
                 }
             }
             status

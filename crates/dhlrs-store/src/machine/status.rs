@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_clock::Time;
+use dhlrs_path::NodeName;
 use dhlrs_wire::{FeedsStatus, PartPhase, Problem, ProblemKind, SourceReport, StoreStatus};
 
 use crate::config::Authority;
@@ -81,10 +82,10 @@ impl Store {
         problems.into_iter().map(in_store).collect()
     }
 
-    /// Returns the forwards into this store.
+    /// Returns the forwards into this store. `has_route` says whether this process reaches a node.
     #[must_use]
-    pub fn sources(&self, now: Time) -> Vec<SourceReport> {
-        sources::reports(&self.state.head, now.wall_ms)
+    pub fn sources(&self, now: Time, has_route: impl Fn(&NodeName) -> bool) -> Vec<SourceReport> {
+        sources::reports(&self.state.head, now.wall_ms, has_route)
     }
 
     /// Lets the store's forwards report the problems of its node to their targets.

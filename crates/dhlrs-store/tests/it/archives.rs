@@ -1,6 +1,7 @@
 //! An archive keeps the records of earlier sources, and a target lists its sources.
 
 use dhlrs_bag::{Content, Edit};
+use dhlrs_path::NodeName;
 use dhlrs_store::{ForwardMode, Recorded, content_from_json};
 use dhlrs_wire::{BacklogAction, GapNotice, Incarnation, ProblemKind, Request, SourceReport};
 use serde_json::{Value as Json, json};
@@ -198,7 +199,7 @@ fn a_list_stays_a_list_if_an_item_moves() {
 }
 
 fn sources(centre: &Bench) -> Vec<SourceReport> {
-    centre.store.sources(centre.now)
+    centre.store.sources(centre.now, |_| false)
 }
 
 /// Lets time pass at both ends, and returns the number of requests of the gateway.
@@ -223,7 +224,9 @@ fn an_idle_source_is_heard_and_a_dead_one_is_silent_until_it_is_dismissed() {
         });
         gateway.catch_up();
         assert!(idle(&mut gateway, 60) <= 6);
-        let [source] = &sources(&gateway.centre)[..] else {
+        // A source in memory that has never written sends nothing, so its route counts.
+        let has_route = |node: &NodeName| !is_logged && node.as_str() == "gateway/main";
+        let [source] = &gateway.centre.store.sources(gateway.centre.now, has_route)[..] else {
             panic!("one source is listed");
         };
         assert_eq!(source.source, "gateway/main/orders/now.**");
@@ -268,6 +271,7 @@ fn a_thousand_sources_with_gaps_fit() {
             sender: *site.to_le_bytes().first_chunk().unwrap(),
             problems: vec![ProblemKind::ForwardGap],
             dismissed_moves: 0,
+            sends_probes: true,
         };
         centre
             .ask(remote(), Request::Gap(Box::new(notice)))

@@ -177,7 +177,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
     for (extent, top) in [(Path, "top.mine"), (Store, "top.other"), (Store, "top.mine2"), (Store, "top")] {
         all.extend(reads(top).map(|request| (Reads(extent), request)));
         all.extend(writes(top).map(|request| (Writes(extent), request)));
-        all.push((Writes(extent), R::Gap(Box::new(dhlrs_wire::GapNotice { path: path(top), source: "plant/**".to_owned(), incarnation: dhlrs_wire::Incarnation(1), cause: None, is_repairing: false, sender: [1; 6], problems: Vec::new(), dismissed_moves: 0 }))));
+        all.push((Writes(extent), R::Gap(Box::new(dhlrs_wire::GapNotice { path: path(top), source: "plant/**".to_owned(), incarnation: dhlrs_wire::Incarnation(1), cause: None, is_repairing: false, sender: [1; 6], problems: Vec::new(), dismissed_moves: 0, sends_probes: true }))));
     }
     all.push((Writes(Store), write(Edit::Rename { path: mine(), label: "taken".parse().unwrap() })));
     all

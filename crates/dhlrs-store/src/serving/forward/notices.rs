@@ -8,13 +8,14 @@ use crate::config::outlets::ForwardMode;
 use crate::durable::gap::Goal;
 use crate::serving::forward::cause::sender_id;
 use crate::serving::forward::forward_state::Running;
-use crate::serving::forward::probe::PROBE_MS;
 use crate::serving::forward::report::{gap_cause, is_repairing};
 use crate::serving::forward::sender::Sending;
 use crate::serving::forward::{Errand, Forwards, sources};
 
 /// The interval in ms at which an open gap or move is reported, and a failed notice is retried.
 const NOTICE_MS: u64 = 15_000;
+/// The interval in ms between the notices of a forward that sends no probes.
+const QUIET_MS: u64 = 86_400_000;
 /// The pause in ms after a notice was denied.
 const REFUSED_MS: u64 = 600_000;
 
@@ -71,6 +72,7 @@ impl Sending<'_> {
     }
 
     pub(super) fn send_notice(&mut self) {
+        let sends_probes = self.can_have_lost();
         let running = &mut *self.running;
         let gaps = &running.outlet.gaps;
         let cause = gap_cause(gaps, &running.outlet.refusals).or_else(|| running.stopped.clone());
@@ -100,6 +102,7 @@ impl Sending<'_> {
             incarnation: self.state.head.incarnation(),
             cause,
             is_repairing,
+            sends_probes,
             sender: sender_id(&running.copy_id),
             problems: running.notices.problems.clone(),
             dismissed_moves: sources::own_moves(&self.state.head, running.outlet.id).dismissed,
@@ -120,9 +123,9 @@ impl Sending<'_> {
         notices.is_in_flight = false;
         let is_refused = matches!(result, Err(refusal) if refusal.kind() == RefusalKind::Denied);
         if matches!(notices.sent, Some((None, _))) && (is_refused || result.is_ok()) && !has_moves {
-            // Otherwise the probes show the target that an idle source is alive.
+            // Otherwise a probe finds a target that has forgotten the source.
             if !sends_probes {
-                notices.repeat_at(self.now.monotonic_ms + PROBE_MS);
+                notices.repeat_at(self.now.monotonic_ms + QUIET_MS);
             }
             return;
         }

@@ -3,7 +3,7 @@
 //! Each source is logged as the cursor of a topic that does not exist. The cursor's revision is the wall time of the last
 //! contact, so that a message updates it without decoding the rest.
 
-use dhlrs_path::{Path, StoreAddress};
+use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::{
     ArchivedRecords, BacklogReport, GapNotice, Incarnation, MovedRecords, Problem, ProblemKind,
     SenderId, SourceReport,
@@ -41,6 +41,8 @@ pub(crate) struct Source {
     name: String,
     target: String,
     problems: Vec<String>,
+    /// Whether the idle source sends nothing, so that only the route to its node shows that it is alive.
+    is_quiet: bool,
     /// The incarnation of the source that has last archived a record. `None`: the forward has archived none.
     incarnation: Option<Incarnation>,
     /// Bag nodes with a lower revision come from earlier sources.
@@ -107,6 +109,7 @@ pub(crate) fn take_notice(
     source.target = short(&own.clone().at(notice.path.clone()).to_string());
     let kinds = notice.problems.iter();
     source.problems = kinds.map(|kind| kind.name().to_owned()).collect();
+    source.is_quiet = !notice.sends_probes;
     dismiss_upto(&mut source.moves, notice.dismissed_moves);
     source.save(state, id, wall_ms);
     source.moves
@@ -220,9 +223,20 @@ pub(super) fn take_moves(state: &mut State, forward: ForwardId, mut moves: Moved
 }
 
 /// Returns the sources by name. Those that are silent or have problems come first.
-pub(crate) fn reports(head: &Head, wall_ms: u64) -> Vec<SourceReport> {
+pub(crate) fn reports(
+    head: &Head,
+    wall_ms: u64,
+    has_route: impl Fn(&NodeName) -> bool,
+) -> Vec<SourceReport> {
     let named = listed(head).filter(|(.., source)| !source.name.is_empty());
     let mut reports = Vec::from_iter(named.map(|(_, heard_ms, source)| {
+        let node = || {
+            Vec::from_iter(source.name.split('/').take(2))
+                .join("/")
+                .parse()
+        };
+        let is_linked = source.is_quiet && node().is_ok_and(|node| has_route(&node));
+        let heard_ms = if is_linked { wall_ms } else { heard_ms };
         let mut report = SourceReport::default();
         report.source = source.name;
         report.target = source.target;
