@@ -42,6 +42,8 @@ pub(crate) struct Showing {
     unmarked: Unmarked,
     /// Whether the bridge is examining writes that it has not seen when they happened.
     is_catching_up: bool,
+    /// The time of each field's last write before this catch-up, in ms since 1970. `None`: the history is not read yet.
+    missed_writes: Option<BTreeMap<Slot, u64>>,
 }
 
 /// The fields whose value has been turned into an event, but whose attribute does not hold that event's id yet. Each
@@ -92,6 +94,7 @@ impl Showing {
             changed: BTreeSet::new(),
             unmarked: Unmarked::new(),
             is_catching_up: true,
+            missed_writes: None,
         };
         showing.watch_anew().await?;
         Ok(showing)
@@ -125,9 +128,14 @@ impl Showing {
 
     async fn watch_anew(&mut self) -> Result<(), Error> {
         self.watch = Some(self.store.watch(&self.base).timeout(self.timeout).await?);
+        self.catch_up();
+        Ok(())
+    }
+
+    fn catch_up(&mut self) {
         self.changed = [Slot::new()].into();
         self.is_catching_up = true;
-        Ok(())
+        self.missed_writes = None;
     }
 
     /// Waits until there is work, and records the changes that the watch has reported.
@@ -135,6 +143,7 @@ impl Showing {
         while let Some(watch) = &mut self.watch {
             let has_work = !(self.changed.is_empty() && shared.log().touched.is_empty());
             self.is_catching_up &= has_work;
+            self.missed_writes.take_if(|_| !has_work);
             let event = match has_work {
                 true => watch.next().now_or_never(),
                 false => tokio::select! {
@@ -147,20 +156,28 @@ impl Showing {
                 Some(Some(WatchEvent::Changes(revision))) => {
                     for change in revision.changes.iter().filter(|own| !own.autocreated) {
                         for path in [&change.path].into_iter().chain(&change.old_path) {
-                            self.changed.insert(self.labels_of(path));
+                            self.note_change(self.labels_of(path));
                         }
                     }
                 }
-                Some(Some(WatchEvent::Lagged { .. })) => {
-                    self.changed = [Slot::new()].into();
-                    self.is_catching_up = true;
-                }
+                Some(Some(WatchEvent::Lagged { .. })) => self.catch_up(),
                 Some(Some(WatchEvent::Ended(_)) | None) => self.watch = None,
             }
             if self.changed.len() >= BATCH_NODES_MAX {
                 return;
             }
         }
+    }
+
+    fn note_change(&mut self, labels: Slot) {
+        if let Some(missed) = &mut self.missed_writes {
+            let later = missed.range(labels.clone()..).map(|(slot, _)| slot);
+            let below = Vec::from_iter(later.take_while(|slot| slot.starts_with(&labels)).cloned());
+            for slot in below {
+                missed.remove(&slot);
+            }
+        }
+        self.changed.insert(labels);
     }
 
     /// Examines one batch of bag nodes.
@@ -197,7 +214,7 @@ impl Showing {
             match finding.map_err(Stop::Log)? {
                 Some(Finding::Outdated(mend)) => writes.push((path, reading, mend)),
                 Some(Finding::Written(write)) => {
-                    let wall_ms = self.written_ms(path).await.map_err(Stop::Store)?;
+                    let wall_ms = self.written_ms(path, slot).await.map_err(Stop::Store)?;
                     written.push((path, slot, reading, write, wall_ms));
                 }
                 None => {}
@@ -230,15 +247,17 @@ impl Showing {
     }
 
     /// Returns the time at which a field was last written, in ms since 1970. `None`: just now, or the store does not know.
-    async fn written_ms(&self, path: &Path<'static>) -> Result<Option<u64>, Error> {
+    async fn written_ms(
+        &mut self,
+        path: &Path<'static>,
+        slot: &Slot,
+    ) -> Result<Option<u64>, Error> {
         let events = self.store.history(path).siblings().limit(1);
         let found = match events.timeout(self.timeout).await {
             Ok(events) => Ok(events.first().map(|event| event.stamp.wall_ms())),
             // The store is not replicated. It replays its log for this read, so a write that was just seen does without.
             Err(error) if self.is_catching_up && !is_transient(&error) => {
-                let changes = self.store.change_log(path).limit(1);
-                let log = changes.timeout(self.timeout).await;
-                log.map(|log| log.changes.first().map(|change| change.wall_ms))
+                self.missed_write_ms(slot).await
             }
             Err(error) => Err(error),
         };
@@ -249,6 +268,23 @@ impl Showing {
                 Ok(None)
             }
         })
+    }
+
+    /// Looks a field up in the store's history, which is read once for each catch-up.
+    async fn missed_write_ms(&mut self, slot: &Slot) -> Result<Option<u64>, Error> {
+        if self.missed_writes.is_none() {
+            let mut missed = BTreeMap::new();
+            let changes = self.store.change_log(&self.base).timeout(self.timeout);
+            let mut pages = changes.pages()?;
+            while let Some(page) = pages.next().await? {
+                for change in page.iter().filter(|change| change.attribute.is_none()) {
+                    let labels = self.labels_of(&change.path);
+                    missed.entry(labels).or_insert(change.wall_ms);
+                }
+            }
+            self.missed_writes = Some(missed);
+        }
+        Ok((self.missed_writes.as_ref()).and_then(|missed| missed.get(slot).copied()))
     }
 
     /// Writes, unless the bag node has changed since it was read. The watch then reports that change.
