@@ -491,7 +491,7 @@ impl Store {
                     if let Some(strong) = self.kind.strong_mut()
                         && let Role::Leads(lead) = strong.role =>
                 {
-                    strong.proposed_cursors = head.cursors();
+                    strong.proposed_cursors = head.propose_cursors();
                     return out.push(StrongOutput::Propose {
                         lead,
                         records: pack(&records),

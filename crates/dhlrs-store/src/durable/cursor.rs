@@ -20,6 +20,14 @@ pub(crate) struct Cursors {
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
 }
 
+/// The cursors after a commit group of a strong store.
+#[derive(Debug, Default)]
+pub(crate) struct ProposedCursors {
+    pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
+    /// `None`: the group does not change them.
+    pub(crate) topics: Option<BTreeMap<ForwardId, TopicCursor>>,
+}
+
 /// The progress of a forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ForwardCursor {

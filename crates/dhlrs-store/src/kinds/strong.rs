@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_wire::{Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
 
-use crate::durable::cursor::Cursors;
+use crate::durable::cursor::{Cursors, ProposedCursors};
 use crate::kinds::owned;
 use crate::kinds::strong::map_keys::{follow_attributes, replacing_attributes};
 use crate::kinds::strong::read_barrier::Confirming;
@@ -41,7 +41,7 @@ pub(crate) struct Strong {
     /// While this member leads, the cursors of the committed state. Head's cursors are newer.
     pub(crate) committed_cursors: Cursors,
     /// The cursors after the commit group in flight.
-    pub(crate) proposed_cursors: Cursors,
+    pub(crate) proposed_cursors: ProposedCursors,
     pub(crate) rights: Rights,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
@@ -59,7 +59,7 @@ impl Strong {
             uncommitted: VecDeque::new(),
             reacts: false,
             committed_cursors: Cursors::default(),
-            proposed_cursors: Cursors::default(),
+            proposed_cursors: ProposedCursors::default(),
             rights: Rights::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),

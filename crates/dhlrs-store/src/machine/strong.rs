@@ -326,7 +326,11 @@ impl Store {
         if strong.rights.proposed_in <= sealed.ticket.number {
             strong.rights.commit(&self.state.head.rights, out);
         }
-        strong.committed_cursors = std::mem::take(&mut strong.proposed_cursors);
+        let proposed = std::mem::take(&mut strong.proposed_cursors);
+        strong.committed_cursors.forwards = proposed.forwards;
+        if let Some(topics) = proposed.topics {
+            strong.committed_cursors.topics = topics;
+        }
         self.serving
             .forwards
             .note_committed(&strong.committed_cursors);

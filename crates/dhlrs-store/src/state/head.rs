@@ -9,7 +9,9 @@ use dhlrs_trigger::Lost;
 use dhlrs_wire::access::ClusterRights;
 use dhlrs_wire::{Incarnation, Revision};
 
-use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
+use crate::durable::cursor::{
+    Cursors, ForwardCursor, ForwardId, NO_SESSION, ProposedCursors, TopicCursor,
+};
 use crate::durable::image::{Image, KindImage};
 use crate::durable::lineage::{Lineage, MirroredOrigin};
 use crate::durable::record::{Record, SessionAnswer, Writer};
@@ -37,6 +39,8 @@ pub(crate) struct Head {
     pub(crate) rights: Arc<ClusterRights>,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
+    /// Whether no record has changed `topics` since [`Self::propose_cursors`].
+    pub(crate) are_topics_proposed: bool,
     /// Nodes that no binding covers any more, including their descendants. Removed nodes are dropped from the set with
     /// the next checkpoint.
     pub(crate) materialised: BTreeSet<NodeId>,
@@ -126,6 +130,16 @@ impl Head {
         }
     }
 
+    /// Returns the cursors after the commit group that a strong store proposes. `topics` also lists the sources of forwards,
+    /// so it is too large to be copied for each group.
+    pub(crate) fn propose_cursors(&mut self) -> ProposedCursors {
+        let is_unchanged = std::mem::replace(&mut self.are_topics_proposed, true);
+        ProposedCursors {
+            forwards: self.forwards.clone(),
+            topics: (!is_unchanged).then(|| self.topics.clone()),
+        }
+    }
+
     /// Applies a log record of a type that all store kinds share. Returns the resulting changes, and the descendants
     /// that they removed.
     ///
@@ -133,6 +147,10 @@ impl Head {
     ///
     /// [`Corrupt`](StoreErrorKind::Corrupt) if the record is specific to one kind of store.
     pub(crate) fn replay(&mut self, record: Record) -> Result<Option<(Changes, Lost)>, StoreError> {
+        self.are_topics_proposed &= !matches!(
+            record,
+            Record::Incarnation(_) | Record::Topic { .. } | Record::TopicEnded { .. }
+        );
         match record {
             Record::Incarnation(incarnation) => {
                 self.lineage.restore(self.incarnation.replace(incarnation));
@@ -299,5 +317,25 @@ impl Head {
     /// Returns the number of the next revision.
     pub(crate) fn next_revision(&self) -> u64 {
         self.revision + 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Head, Record};
+
+    #[test]
+    fn a_proposal_copies_the_topics_only_after_a_record_has_changed_them() {
+        let mut head = Head::default();
+        assert!(head.propose_cursors().topics.is_some());
+        head.replay(Record::ForwardEnded { forward: [1; 16] })
+            .unwrap();
+        assert!(head.propose_cursors().topics.is_none());
+        head.replay(Record::TopicEnded {
+            publication: [1; 16],
+        })
+        .unwrap();
+        assert!(head.propose_cursors().topics.is_some());
+        assert!(head.propose_cursors().topics.is_none());
     }
 }
