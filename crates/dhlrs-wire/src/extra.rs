@@ -78,9 +78,11 @@ pub enum Extra {
     FromTopic,
     /// The write is a message to an archive. This is its last extra.
     Archived(Box<crate::ArchivedRecords>),
-    /// A scope of the writer's key. The write must not refer to a file that the store has only outside all these scopes,
-    /// unless the writer has delivered it. The key's neighbour adds this to a write that refers to files.
+    /// A scope of the writer's key. The write may refer only to files that are in these scopes, or that the writer has
+    /// delivered. The key's neighbour adds this to a write that refers to files.
     FileScope(#[serde(with = "text")] Path<'static>),
+    /// The forward has skipped files, and lists a gap. The store drops the references that a `FileScope` would refuse.
+    SkippedFiles,
 }
 
 /// The time to live (TTL) of a bag node.

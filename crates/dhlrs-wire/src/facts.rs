@@ -327,6 +327,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::FromTopic
         | Extra::Archived(_)
         | Extra::FileScope(_)
+        | Extra::SkippedFiles
         | Extra::Forwarded { .. }
         | Extra::Consumed { .. } => None,
     }

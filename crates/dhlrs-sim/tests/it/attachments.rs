@@ -6,7 +6,7 @@ use dhlrs_engine::{AccessList, Input};
 use dhlrs_sim::{Cluster, Loss, NodeIndex, WireId};
 use dhlrs_store::{Forward, Mirroring};
 use dhlrs_wire::access::KeyLine;
-use dhlrs_wire::{BlobRequest, ProblemKind, RefusalKind, Request};
+use dhlrs_wire::{BacklogAction, BlobRequest, ProblemKind, RefusalKind, Request};
 
 use crate::world::{set, shown};
 
@@ -340,6 +340,7 @@ fn a_key_with_a_scope_cannot_name_a_file_of_another_scope_through_a_relay() {
         .local(sites.archive, Input::Access(AccessList::new(&lines)));
     sites.cluster.attach(far, "s", "private", b"secret");
     sites.cluster.run_for(10_000);
+    sites.cluster.attach(far, "s", "in.logo", b"public");
     for (bytes, refusal) in [(b"secret", Some(RefusalKind::NoBlob)), (b"public", None)] {
         let attributes = sites.cluster.put_file(sites.shop, "s", bytes);
         let name = Edit::SetAttributes {
@@ -353,6 +354,103 @@ fn a_key_with_a_scope_cannot_name_a_file_of_another_scope_through_a_relay() {
         let answer = sites.cluster.answer(call).unwrap().as_ref();
         assert_eq!(answer.err().map(dhlrs_wire::Refusal::kind), refusal);
     }
+}
+
+#[test]
+fn a_key_with_a_scope_cannot_name_a_file_that_is_not_pruned_yet_or_not_uploaded_yet() {
+    let mut sites = Sites::new(0);
+    sites.limit_shop("write s/in");
+    let (shop, archive) = (sites.shop, sites.archive);
+    sites.cluster.attach(archive, "s", "private", b"removed");
+    let path = "private".parse().unwrap();
+    sites.cluster.write(
+        archive,
+        "archive/p/s",
+        vec![Edit::Remove { path }.into()],
+        5_000,
+    );
+    sites.cluster.run_for(1_000);
+    for bytes in [&b"removed"[..], b"future"] {
+        let attributes = sites.cluster.put_file(shop, "other", bytes);
+        let path = "in.named".parse().unwrap();
+        let edits = vec![Edit::SetAttributes { path, attributes }.into()];
+        let call = sites.cluster.write(shop, "archive/p/s", edits, 5_000);
+        sites.cluster.run_for(1_000);
+        let answer = sites.cluster.answer(call).unwrap().as_ref();
+        assert_eq!(answer.unwrap_err().kind(), RefusalKind::NoBlob);
+    }
+}
+
+#[test]
+fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_brings_the_file() {
+    let mut sites = Sites::new(0);
+    sites.limit_shop("write s/in");
+    let (shop, archive) = (sites.shop, sites.archive);
+    sites.cluster.attach(archive, "s", "other_site", b"logo");
+    sites.attach("replaced", b"earlier");
+    sites.cluster.run_for(1_000);
+    // The shop has neither file, but the archive has one of them in the shop's scope.
+    sites.cluster.attach(archive, "s", "in.kept", b"kept");
+    let logo = sites.cluster.put_file(shop, "other", b"logo");
+    let kept = sites.cluster.put_file(shop, "other", b"kept");
+    let own = sites.cluster.put_file(shop, "s", b"own");
+    let mut edits = vec![set("out.bag.field", 1), set("out.neighbour", 7)];
+    let files = [
+        ("new", &logo),
+        ("replaced", &logo),
+        ("bag", &logo),
+        ("kept", &kept),
+        ("own", &own),
+    ];
+    for (label, attributes) in files {
+        let path = format!("out.{label}").parse().unwrap();
+        let attributes = attributes.clone();
+        edits.push(Edit::SetAttributes { path, attributes }.into());
+    }
+    sites.cluster.write(shop, "shop/p/s", edits, 5_000);
+    sites.drain();
+    assert_eq!(shown(&sites.cluster, archive, "s", "in.neighbour"), Some(7));
+    assert_eq!(sites.archived("own").unwrap(), b"own");
+    assert_eq!(sites.archived("kept").unwrap(), b"kept");
+    assert!(sites.has_gap());
+
+    let repair = |sites: &mut Sites| {
+        let action = BacklogAction::Repair;
+        sites
+            .ask(
+                shop,
+                shop,
+                "s",
+                Request::Backlogs {
+                    action,
+                    target: None,
+                },
+            )
+            .unwrap();
+        sites.cluster.run_for(30_000);
+    };
+    for _ in 0..2 {
+        for label in ["new", "replaced", "bag"] {
+            let tree = sites.cluster.published(archive, "s").unwrap();
+            let node = tree
+                .stored_node(&format!("in.{label}").parse().unwrap())
+                .unwrap();
+            assert_eq!(node.attribute("size"), Some(&4.into()), "{label}");
+            assert_eq!(node.attribute("blob"), None, "{label}");
+        }
+        repair(&mut sites);
+        assert!(sites.has_gap());
+    }
+    assert_eq!(sites.archived("kept").unwrap(), b"kept");
+
+    for bytes in [b"logo", b"kept"] {
+        sites.cluster.put_file(shop, "s", bytes);
+    }
+    repair(&mut sites);
+    for label in ["new", "replaced", "bag"] {
+        assert_eq!(sites.archived(label).unwrap(), b"logo");
+    }
+    assert!(!sites.has_gap());
 }
 
 #[test]

@@ -77,7 +77,9 @@ impl Store {
             let wall_ms = self.serving.forwards.now.wall_ms;
             sources::note_heard(&mut self.state, cause::sender_id(id), wall_ms);
         }
-        let Some(&Extra::Forwarded { forward, revision }) = intent.extras.first() else {
+        let is_forwarded = |extra: &&Extra| matches!(extra, Extra::Forwarded { .. });
+        let Some(&Extra::Forwarded { forward, revision }) = intent.extras.iter().find(is_forwarded)
+        else {
             return;
         };
         let forward = incoming_id(caller, forward);

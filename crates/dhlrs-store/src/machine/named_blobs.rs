@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::marks::BLOB;
-use dhlrs_bag::{BagNode, Name, Value};
+use dhlrs_bag::{Attributes, BagNode, Branch, Edit, Name, Value};
 use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_document::{blob_of, written_hashes};
 use dhlrs_feed::{Cell, Payload, TreeOp};
@@ -13,6 +13,7 @@ use dhlrs_wire::{BlobRequest, Extra, Intent, Refusal, RefusalKind};
 
 use crate::machine::Store;
 use crate::request::Caller;
+use crate::serving::forward::translate::Way;
 
 impl Store {
     /// Lets a `$file` attach a blob that has just arrived in full.
@@ -91,47 +92,90 @@ impl Store {
         Some((source.clone(), holder.path()))
     }
 
-    /// Refuses a write that refers to a file outside its writer's scopes, unless the writer has delivered the file. A
-    /// mirror or a forward would hand the file out. `O(bag nodes)` for a file that is not delivered.
+    /// Removes the references to files that a forward with scopes has skipped, so that its records arrive. A bag node keeps
+    /// the file that it already has.
+    pub(super) fn drop_skipped_files(&self, caller: &Caller, intent: &mut Intent) {
+        if !intent.extras.contains(&Extra::SkippedFiles)
+            || file_scopes(intent).next().is_none()
+            || self.kind.strong().is_some()
+        {
+            return;
+        }
+        let (files, tree) = (self.state.files.borrow(), &self.state.head.bag);
+        let drop_unproven = |path: &Path<'_>, attributes: &mut Attributes| {
+            let stored = tree
+                .stored_node(path)
+                .and_then(|node| hash_in(node.attributes()));
+            let written = hash_in(attributes).filter(|hash| Some(*hash) != stored);
+            if written.is_some_and(|hash| files.delivery(&caller.source, hash).is_none()) {
+                attributes.remove(BLOB);
+                // An earlier file must not stay under the new name.
+                if let (Some(_), Ok(name)) = (stored, Name::new(BLOB)) {
+                    attributes.insert(name, Value::Null);
+                }
+            }
+        };
+        for guarded in &mut intent.edits {
+            match &mut guarded.edit {
+                Edit::Set {
+                    path,
+                    attributes: Some(attributes),
+                    ..
+                }
+                | Edit::SetAttributes { path, attributes } => drop_unproven(path, attributes),
+                Edit::Merge { path, branch } => {
+                    let (mut way, mut rows) = (Way::new(path), branch.rows().to_vec());
+                    for row in &mut rows {
+                        if let Some(path) = way.to(row) {
+                            drop_unproven(path, &mut row.attributes);
+                        }
+                    }
+                    if let Ok(rest) = Branch::from_rows(rows) {
+                        *branch = rest;
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Refuses a write with scopes that refers to a file, unless the writer has delivered that file or may read it. A mirror or
+    /// a forward would hand the file out. `O(bag nodes in the scopes)` if a file is neither delivered nor at a written path.
     pub(super) fn check_written_files(
         &mut self,
         caller: &Caller,
         intent: &Intent,
     ) -> Result<(), Refusal> {
         let (files, tree) = (self.state.files.get_mut(), &self.state.head.bag);
-        let scopes = Vec::from_iter(intent.extras.iter().filter_map(|extra| match extra {
-            Extra::FileScope(scope) => Some(scope),
-            _ => None,
-        }));
-        if files.delivered.is_empty() && scopes.is_empty() || self.kind.strong().is_some() {
+        let is_scoped = file_scopes(intent).next().is_some();
+        if files.delivered.is_empty() && !is_scoped || self.kind.strong().is_some() {
             return Ok(());
         }
+        let mut unproven = BTreeSet::new();
+        let mut written_paths = Vec::new();
         for edit in intent.edits.iter().map(|guarded| &guarded.edit) {
-            for written in written_hashes(edit)
-                .into_iter()
-                .filter_map(|text| text.parse::<BlobHash>().ok())
-            {
-                let mut delivered = files.delivered.iter();
-                if let Some(place) =
-                    delivered.position(|(source, own)| *own == written && *source == caller.source)
-                {
-                    files.delivered.remove(place);
-                    continue;
+            let texts = written_hashes(edit).into_iter();
+            for written in texts.filter_map(|text| text.parse::<BlobHash>().ok()) {
+                if let Some(index) = files.delivery(&caller.source, written) {
+                    files.delivered.remove(index);
+                } else if is_scoped {
+                    unproven.insert(written);
+                    written_paths.push(edit.path().without_query().into_owned());
                 }
-                let is_below = |path: &Path<'_>| {
-                    let mut nodes = tree.stored_node(path).into_iter().flat_map(whole);
-                    nodes.any(|node| node.attributes().get(BLOB).and_then(hash) == Some(written))
-                };
-                if !scopes.is_empty()
-                    && !scopes.iter().any(|scope| is_below(scope))
-                    && is_below(&Path::ROOT)
-                {
-                    let message = format!(
-                        "{}: the key may not read the file that this write refers to",
-                        edit.path()
-                    );
-                    return Err(Refusal::new(RefusalKind::NoBlob, message));
-                }
+            }
+        }
+        written_paths.dedup();
+        let paths = written_paths.iter().chain(file_scopes(intent));
+        let mut readable = paths
+            .filter_map(|path| tree.stored_node(path))
+            .flat_map(whole);
+        while !unproven.is_empty() {
+            let node = readable.next().ok_or_else(|| {
+                let message = "the key may not read a file that this write refers to";
+                Refusal::new(RefusalKind::NoBlob, message)
+            })?;
+            if let Some(hash) = hash_in(node.attributes()) {
+                unproven.remove(&hash);
             }
         }
         Ok(())
@@ -158,7 +202,7 @@ impl Store {
         }
         let nodes = roots.into_iter().flat_map(whole);
         let mut named: BTreeSet<BlobHash> = nodes
-            .filter_map(|node| hash(node.attributes().get(BLOB)?))
+            .filter_map(|node| hash_in(node.attributes()))
             .collect();
         named.extend(
             state
@@ -215,6 +259,17 @@ impl Store {
         }
         Ok(named)
     }
+}
+
+fn file_scopes(intent: &Intent) -> impl Iterator<Item = &Path<'static>> {
+    intent.extras.iter().filter_map(|extra| match extra {
+        Extra::FileScope(scope) => Some(scope),
+        _ => None,
+    })
+}
+
+fn hash_in(attributes: &Attributes) -> Option<BlobHash> {
+    hash(attributes.get(BLOB)?)
 }
 
 fn whole(root: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {

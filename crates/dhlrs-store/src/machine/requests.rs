@@ -39,10 +39,11 @@ impl Store {
         match request {
             Request::OpenSession => open_session(state, id, caller, out),
             Request::CloseSession { session } => close_session(state, id, caller, session, out),
-            Request::Write(intent) => {
+            Request::Write(mut intent) => {
                 if principal.is_some_and(|principal| !principal.writes_whole(&state.config.name)) {
                     state.checks.writer = CheckedWriter::Scoped;
                 }
+                self.drop_skipped_files(caller, &mut intent);
                 self.write(now, id, caller, &intent, out);
                 self.state.checks.writer = CheckedWriter::Trusted;
             }

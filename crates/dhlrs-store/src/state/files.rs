@@ -9,6 +9,8 @@ use dhlrs_path::NodeName;
 
 /// The maximum number of recent uploads that a store remembers.
 const KNOWN_UPLOADS_MAX: usize = 4_096;
+/// The maximum number of delivered files that wait for their records. One message has fewer files.
+const DELIVERIES_MAX: usize = 16_384;
 
 /// Knows the files that were uploaded recently, or that the tree refers to.
 #[derive(Debug, Default)]
@@ -32,10 +34,16 @@ impl KnownFiles {
     }
 
     pub(crate) fn note_delivery(&mut self, source: NodeName, hash: BlobHash) {
-        if self.delivered.len() == KNOWN_UPLOADS_MAX {
+        if self.delivered.len() == DELIVERIES_MAX {
             self.delivered.pop_front();
         }
         self.delivered.push_back((source, hash));
+    }
+
+    /// Returns the index of a delivery in `delivered`.
+    pub(crate) fn delivery(&self, source: &NodeName, hash: BlobHash) -> Option<usize> {
+        let mut delivered = self.delivered.iter();
+        delivered.position(|own| own.1 == hash && own.0 == *source)
     }
 
     /// Whether a write can attach the file.

@@ -63,6 +63,7 @@ impl Guards<'_> {
             | Extra::FromTopic
             | Extra::Archived(_)
             | Extra::FileScope(_)
+            | Extra::SkippedFiles
             | Extra::Whole(_)
             | Extra::Add { .. }
             | Extra::Expire { .. }

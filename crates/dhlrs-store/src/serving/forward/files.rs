@@ -8,7 +8,7 @@ use dhlrs_bag::{Content, Edit};
 use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_document::blob_of;
 use dhlrs_path::Path;
-use dhlrs_wire::{Answer, BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{Answer, BlobReply, BlobRequest, Extra, Refusal, RefusalKind, Reply, Request};
 
 use crate::durable::chunk::ForwardPayload;
 use crate::durable::gap::GapCause;
@@ -205,6 +205,17 @@ impl Sending<'_> {
             running.outlet.warnings.push(format!(
                 "{name}: the file of {path} is not delivered: {refusal}"
             ));
+        }
+        let mut writes = running.files.writes.iter_mut();
+        let intents = match writes.find(|(write, _)| *write == transfer.write) {
+            Some((_, Request::Write(intent))) => std::slice::from_mut(&mut **intent),
+            Some((_, Request::Writes(intents))) => intents.as_mut_slice(),
+            _ => &mut [],
+        };
+        for intent in intents {
+            if !intent.extras.contains(&Extra::SkippedFiles) {
+                intent.extras.insert(0, Extra::SkippedFiles);
+            }
         }
         running.files.has_skipped = true;
         self.keep_file_gap();
