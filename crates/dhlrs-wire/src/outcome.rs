@@ -40,6 +40,9 @@ pub struct WriteOutcome {
     #[doc(hidden)]
     #[serde(deserialize_with = "bounded_vec::<_, _, REFUSED_PATHS_MAX>")]
     pub refused: Vec<String>,
+    /// For a forward, the number of records that its archive has moved for it. 0: all such moves are dismissed.
+    #[doc(hidden)]
+    pub moves: u64,
 }
 
 /// A bag that has lost its content to a value.
@@ -62,6 +65,7 @@ impl WriteOutcome {
             changed: None,
             receipt: None,
             skipped: 0,
+            moves: 0,
             refusals: Vec::new(),
             replaced: Vec::new(),
             notes: Vec::new(),

@@ -38,7 +38,7 @@ pub struct MovedRecords {
     pub latest: String,
 }
 
-/// The records that a message to an archive writes whole. They must not replace those of an earlier source.
+/// The records that a message to an archive writes. They must not replace those of an earlier source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchivedRecords {
     pub sender: SenderId,
@@ -46,12 +46,14 @@ pub struct ArchivedRecords {
     pub depth: usize,
     /// The incarnation of the source.
     pub incarnation: Incarnation,
-    /// Whether the target has answered a write of this forward before.
+    /// Whether the target has answered a write of this forward before, and no first copy is pending.
     pub has_past: bool,
-    /// The index of the first edit of each record.
+    /// The number of steps in the path of a record at the target.
+    pub record_depth: usize,
+    /// The index of each edit that changes a record.
     #[serde(deserialize_with = "bounded_vec::<_, _, EDITS_MAX>")]
-    pub starts: Vec<usize>,
-    /// The digest of the last record in the source's tree, because the next message may continue that record. `None`: the
-    /// source has removed it.
+    pub edits: Vec<usize>,
+    /// The digest of the last edit's record in the source's tree, because the next message may continue that record. `None`:
+    /// the source has removed it, or the message writes no record whole.
     pub last_digest: Option<u64>,
 }

@@ -103,20 +103,21 @@ impl Store {
             let result = Ok(Reply::Backlogs(reports));
             out.push(Output::Answer { id, result });
         } else if self.judges(id, out) && self.state.takes_more(id, out) {
-            let mut dismissed = Vec::new();
+            let (mut moved, mut dropped) = (Vec::new(), Vec::new());
             if action == BacklogAction::Dismiss {
-                dismissed = (self.serving.forwards).dismiss_sources(&mut self.state, target);
-            }
-            let result = match self.forwarding().settle_gaps(action, target, out) {
-                Ok(Reply::Backlogs(mut reports)) => {
-                    dismissed.retain(|own| {
-                        let mut settled = reports.iter();
-                        settled.all(|gap| gap.pattern != own.pattern || gap.target != own.target)
-                    });
-                    reports.append(&mut dismissed);
-                    Ok(Reply::Backlogs(reports))
+                moved = (self.serving.forwards).dismiss_moves(&mut self.state, target);
+                if let Some(target) = target.filter(|_| moved.is_empty()) {
+                    dropped = sources::dismiss(&mut self.state, target);
                 }
-                Err(_) if !dismissed.is_empty() => Ok(Reply::Backlogs(dismissed)),
+            }
+            // A dismissal of moves must not cancel a first copy or a retry.
+            let result = if moved.is_empty() {
+                self.forwarding().settle_gaps(action, target, out)
+            } else {
+                Ok(Reply::Backlogs(moved))
+            };
+            let result = match result {
+                Err(_) if !dropped.is_empty() => Ok(Reply::Backlogs(dropped)),
                 result => result,
             };
             self.state.tickets.answer(id, result);

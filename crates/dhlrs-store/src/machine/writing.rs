@@ -108,12 +108,28 @@ impl Store {
         intent: &Intent,
         session: Option<MsgId>,
     ) -> Answer {
+        self.execute_rest(now, caller, intent, session, Vec::new())
+    }
+
+    /// Executes the rest of a batch. The answer also names the `refused` paths, whose edits were taken out of it.
+    pub(super) fn execute_rest(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        intent: &Intent,
+        session: Option<MsgId>,
+        refused: Vec<(dhlrs_path::Path<'static>, Refusal)>,
+    ) -> Answer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
         let keyed = Keyed::of(now, &intent.extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
             Some(answer) => Judged::without_effect(answer, session),
             None => match self.judge(now, caller, intent, session) {
-                Ok(decided) => {
+                Ok(mut decided) => {
+                    for (path, refusal) in refused {
+                        decided.0.skip(1, vec![refusal]);
+                        decided.0.refused.push(path);
+                    }
                     Judged::accepted(&self.state.head, caller, intent, session, keyed, decided)
                 }
                 Err(refusal) => Judged::refused(refusal, session),

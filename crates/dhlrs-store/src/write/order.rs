@@ -217,7 +217,7 @@ impl Ordered {
         }
     }
 
-    pub(super) fn skip(&mut self, nodes: u64, refusals: Vec<Refusal>) {
+    pub(crate) fn skip(&mut self, nodes: u64, refusals: Vec<Refusal>) {
         self.skipped += nodes;
         let room = FIRST_SKIPPED_MAX.saturating_sub(self.first_skipped.len());
         self.first_skipped.extend(refusals.into_iter().take(room));

@@ -1,8 +1,8 @@
 //! An archive keeps the records of earlier sources, and a target lists its sources.
 
 use dhlrs_bag::{Content, Edit};
-use dhlrs_path::NodeName;
-use dhlrs_store::{ForwardMode, Recorded, content_from_json};
+use dhlrs_path::{LABEL_BYTES_MAX, NodeName};
+use dhlrs_store::{Check, ForwardMode, Recorded, content_from_json};
 use dhlrs_wire::{BacklogAction, GapNotice, Incarnation, ProblemKind, Request, SourceReport};
 use serde_json::{Value as Json, json};
 
@@ -196,6 +196,144 @@ fn a_list_stays_a_list_if_an_item_moves() {
     let mut items = archive(&gateway).as_array().unwrap().clone();
     items.sort_by_key(Json::to_string);
     assert_eq!(items, [json!({"n": 1}), json!({"n": 2})]);
+}
+
+/// A gateway that has these days, and then gets its forward to a centre with the maximum of an earlier Monday.
+fn beginning_late(options: Options, days: &Json) -> Gateway {
+    let mut gateway = Gateway::new(Options {
+        target: "base/main/orders/former",
+        is_paused: true,
+        ..Options::default()
+    });
+    gateway.centre.set("site.days.mon.high", -4);
+    gateway.edit(set("now.days", content(days)));
+    gateway.options = options;
+    gateway.restart();
+    gateway
+}
+
+fn keeping() -> Options {
+    Options {
+        mode: ForwardMode::Keep,
+        records: Some("now.days.*"),
+        ..Options::default()
+    }
+}
+
+/// Lets both ends work until the centre has a value.
+#[track_caller]
+fn deliver_until(gateway: &mut Gateway, at: &str) {
+    for _ in 0..100 {
+        gateway.round_trip(false);
+        gateway.persist();
+        if gateway.centre.shown(at).is_some() {
+            return;
+        }
+        gateway.pass_ms(100);
+    }
+    panic!("`{at}` has not arrived");
+}
+
+#[test]
+fn the_first_copy_of_a_source_with_a_past_moves_a_differing_record() {
+    let mut gateway = beginning_late(Options::default(), &json!({"mon": {"high": -19}}));
+    // The target answers a write before it knows the source, as under 0.1.
+    gateway.edit(set("now.count", 1));
+    gateway.restart();
+    deliver_until(&mut gateway, "site.count");
+    gateway.options = keeping();
+    gateway.restart();
+    assert_eq!(lists_moves(&mut gateway), [true; 2]);
+    let expected = json!({"mon": {"high": -19}, "mon-2": {"high": -4}});
+    assert_eq!(archive(&gateway), expected);
+}
+
+#[test]
+fn a_change_of_a_field_moves_a_record_that_the_source_has_not_claimed() {
+    for (starts_now, has_neighbour) in [(false, false), (true, false), (true, true)] {
+        let options = Options {
+            starts_now,
+            ..keeping()
+        };
+        let mut gateway = beginning_late(options, &json!({"mon": {"high": -19, "low": -30}}));
+        let mut change = json!({"days": {"mon": {"high": -18}}});
+        if has_neighbour {
+            change["count"] = json!(1);
+        }
+        let Content::Branch(branch) = content(&change) else {
+            panic!("an object is a branch");
+        };
+        let path = path("now");
+        gateway.edit(Edit::Merge { path, branch }.into());
+        gateway.restart();
+        gateway.catch_up();
+        let expected = json!({"mon": {"high": -18, "low": -30}, "mon-2": {"high": -4}});
+        assert_eq!(archive(&gateway), expected);
+        assert_eq!(gateway.problems(), ["records_moved"]);
+        assert_eq!(gateway.centre.shown("site.count").is_some(), has_neighbour);
+    }
+}
+
+#[test]
+fn a_source_keeps_its_claim_to_an_equal_record_through_restarts() {
+    let mut gateway = beginning_late(keeping(), &json!({"mon": {"high": -4}}));
+    gateway.catch_up();
+    gateway.centre.restart();
+    gateway.restart();
+    write(&mut gateway, "now.days.mon.low", &json!(-9));
+    write(&mut gateway, "now.days.mon", &json!({"high": -3}));
+    assert_eq!(archive(&gateway), json!({"mon": {"high": -3}}));
+}
+
+#[test]
+fn a_dismissal_of_moves_spares_the_first_copy_and_the_retries() {
+    for is_at_centre in [true, false] {
+        let mut days = json!({"mon": {"high": -19}, "mild": {"high": 1}});
+        for n in 0..1_000 {
+            days[format!("r{n}")] = json!({"high": -1});
+        }
+        let mut gateway = beginning_late(keeping(), &days);
+        let check = Check::parse("site.days.*", "high < 0").unwrap();
+        gateway.centre.store.set_checks(vec![check]).unwrap();
+        deliver_until(&mut gateway, "site.days.mon-2.high");
+        if is_at_centre {
+            gateway.catch_up();
+            gateway.ask_centre(dismiss(None)).unwrap();
+        } else {
+            gateway.round_trip(false);
+            gateway.persist();
+            assert!(gateway.problems().contains(&"records_moved"));
+            assert_eq!(gateway.centre.shown("site.days.r999.high"), None);
+            gateway.ask(BacklogAction::Dismiss);
+        }
+        assert_eq!(lists_moves(&mut gateway), [false; 2]);
+        assert_eq!(gateway.problems(), ["forward_gap"]);
+        gateway.centre.store.set_checks(Vec::new()).unwrap();
+        idle(&mut gateway, 30);
+        days["mon-2"] = json!({"high": -4});
+        assert!(archive(&gateway) == days);
+    }
+}
+
+#[test]
+fn a_record_that_cannot_move_blocks_no_other() {
+    let long = "x".repeat(LABEL_BYTES_MAX);
+    let days =
+        |high: i64| json!({"fixed": {"high": high}, "mon": {"high": high}, &long: {"high": high}});
+    let mut gateway = with_days(Options::default(), &days(-4));
+    let check = Check::parse("site.days.fixed-2", "high > 0").unwrap();
+    gateway.centre.store.set_checks(vec![check]).unwrap();
+    replace(&mut gateway);
+    write(&mut gateway, "now.days", &days(-19));
+    let mut expected = days(-4);
+    expected["mon-2"] = std::mem::replace(&mut expected["mon"], json!({"high": -19}));
+    assert_eq!(archive(&gateway), expected);
+    assert!(gateway.problems().contains(&"forward_gap"));
+
+    gateway.centre.store.set_checks(Vec::new()).unwrap();
+    idle(&mut gateway, 30);
+    expected["fixed-2"] = std::mem::replace(&mut expected["fixed"], json!({"high": -19}));
+    assert_eq!(archive(&gateway), expected);
 }
 
 fn sources(centre: &Bench) -> Vec<SourceReport> {

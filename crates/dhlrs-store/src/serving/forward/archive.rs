@@ -14,6 +14,7 @@ use dhlrs_wire::{ArchivedRecords, Extra, Intent, MESSAGE_BYTES_MAX, Request};
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
 use crate::serving::forward::echo::written_path;
+use crate::serving::forward::order::is_placement;
 use crate::serving::forward::sender::Sending;
 use crate::serving::forward::translate::Way;
 use crate::serving::forward::{cause, named};
@@ -175,7 +176,7 @@ impl<'a> ArchiveFilter<'a> {
 }
 
 impl Sending<'_> {
-    /// Lets each message to an archive name the records that it writes whole.
+    /// Lets each message to an archive name its edits of records.
     pub(super) fn with_archived_records(&self, mut request: Request) -> Request {
         if self.running.outlet.mode == ForwardMode::Keep {
             match &mut request {
@@ -192,22 +193,32 @@ impl Sending<'_> {
     fn name_records(&self, message: &mut Intent) {
         let running = &*self.running;
         let filter = ArchiveFilter::new(&running.forward, running.outlet.records.as_ref());
-        let begins_record = |edit: &Edit| {
-            matches!(edit, Edit::Set { path, content: Some(_), attributes: Some(_), .. }
-                if filter.depth_in_record(path) == Some(0))
+        let changes_record = |edit: &Edit| match filter.depth_in_record(&written_path(edit)) {
+            Some(0) => match edit {
+                Edit::SetAttributes { attributes, .. } => !attributes.is_empty(),
+                _ => !is_placement(edit),
+            },
+            depth => depth.is_some(),
         };
-        let edits = &message.edits;
-        let starts = Vec::from_iter((0..edits.len()).filter(|at| begins_record(&edits[*at].edit)));
+        let all = &message.edits;
+        let edits = Vec::from_iter((0..all.len()).filter(|at| changes_record(&all[*at].edit)));
         // The target must meet a new source before it has any of its changes.
-        let has_past = running.outlet.gaps.target.is_some();
-        if starts.is_empty() && has_past {
+        let gaps = &running.outlet.gaps;
+        let has_past = gaps.target.is_some() && !gaps.awaits_first_copy();
+        if edits.is_empty() && has_past {
             return;
         }
-        let last_digest = starts.last().and_then(|start| {
-            let path = edits[*start].edit.path();
+        let last = edits.last().map(|at| written_path(&all[*at].edit));
+        let last = last.and_then(|path| {
+            let depth = path.depth().checked_sub(filter.depth_in_record(&path)?)?;
+            Some(path.head(depth).into_owned())
+        });
+        let record_depth = last.as_ref().map_or(0, Path::depth);
+        let is_whole = |path: &Path<'static>| all.iter().any(|own| begins_record(&own.edit, path));
+        let last_digest = last.filter(is_whole).and_then(|path| {
             let tree = &self.state.published.tree;
-            let record = tree.stored_node(&filter.source_path(path)?)?;
-            Some(digest_of_node(record, path))
+            let record = tree.stored_node(&filter.source_path(&path)?)?;
+            Some(digest_of_node(record, &path))
         });
         message
             .extras
@@ -216,10 +227,17 @@ impl Sending<'_> {
                 depth: running.forward.to.path().depth(),
                 incarnation: self.state.head.incarnation(),
                 has_past,
-                starts,
+                record_depth,
+                edits,
                 last_digest,
             })));
     }
+}
+
+/// Whether an edit replaces this record, so that its whole content follows.
+pub(crate) fn begins_record(edit: &Edit, record: &Path<'_>) -> bool {
+    matches!(edit, Edit::Set { path, content: Some(_), attributes: Some(_), .. }
+        if path.as_str() == record.as_str())
 }
 
 /// Returns the digest of a record that has this path at the target. The order of its children does not count.

@@ -129,7 +129,7 @@ impl Comparison {
             }
             Task::Retry | Task::MakeEqual => true,
         });
-        let subtrees = match task {
+        let mut subtrees = match task {
             Task::Check => Vec::new(),
             Task::Fill => vec![(top, Resend::Lacking)],
             Task::Retry => refused_subtrees(forward, &tried, &tree),
@@ -144,6 +144,14 @@ impl Comparison {
                 let record = path.head(path.depth().min(record_depth));
                 *resend != Resend::Order && tree.stored_node(&record).is_none()
             });
+        // The archive may have refused a change because it has an earlier source's record, so it needs the whole record.
+        for (path, resend) in subtrees.iter_mut().filter(|_| task == Task::Retry) {
+            let record = path.head(path.depth().min(record_depth)).into_owned();
+            if (outlet.records.as_ref()).is_some_and(|own| own.matches_path(&record)) {
+                (*path, *resend) = (record, Resend::Values);
+            }
+        }
+        subtrees.dedup();
         let mut comparison = Self {
             task,
             revision,
@@ -514,7 +522,8 @@ impl Comparison {
         let (top, _) = self.subtrees.get(self.begun.checked_sub(1)?)?;
         if self.task == Task::Retry && top.depth() == path.depth() {
             let is_sent = |node: &BagNode<'_>| self.forward.pattern.matches_path(&node.path());
-            let mut later = std::iter::successors(Some(node), |node| sibling(*node, Side::Before));
+            let next = sibling(node, Side::Before);
+            let mut later = std::iter::successors(next, |node| sibling(*node, Side::Before));
             let anchor = later
                 .find(|node| !is_retried(node) && is_sent(node))?
                 .label()

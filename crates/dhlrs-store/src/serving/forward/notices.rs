@@ -66,7 +66,7 @@ impl Sending<'_> {
     /// Asks for the moved records, if the answer to a message counts other moves than the known ones.
     pub(super) fn note_moves(&mut self, outcome: &WriteOutcome) {
         let known = || sources::own_moves(&self.state.head, self.running.outlet.id).count;
-        if (outcome.receipt.as_ref()).is_some_and(|count| count.parse() != Ok(known())) {
+        if outcome.moves > 0 && outcome.moves != known() {
             self.running.notices.repeat_now();
         }
     }

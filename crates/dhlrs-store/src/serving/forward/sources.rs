@@ -22,6 +22,8 @@ use crate::state::head::Head;
 const SOURCES_KEPT_MAX: usize = 10_000;
 /// The maximum number of sources in the status of a store.
 const SOURCES_LISTED_MAX: usize = 2_000;
+/// The maximum number of records that a source has claimed. A change to a forgotten one moves it.
+const CLAIMED_RECORDS_MAX: usize = 1_024;
 /// The maximum size of each text of a source.
 const TEXT_BYTES_MAX: usize = 200;
 /// The time of a contact is logged once in this many ms.
@@ -46,7 +48,10 @@ pub(crate) struct Source {
     /// The incarnation of the source that has last archived a record. `None`: the forward has archived none.
     incarnation: Option<Incarnation>,
     /// Bag nodes with a lower revision come from earlier sources.
+    /// 0: the source owns all records.
     pub(crate) first_revision: u64,
+    /// The hashed paths of records that are this source's, whatever their revisions say. The latest is last.
+    claims: Vec<[u8; 8]>,
     pub(crate) moves: MovedRecords,
 }
 
@@ -125,13 +130,28 @@ impl Source {
     /// Begins a new source, unless the message continues the history of the known one.
     pub(crate) fn meet(&mut self, head: &Head, records: &ArchivedRecords) {
         // A forward with a past that this store has not recorded has archived in an earlier release or mode.
-        let is_new = self.incarnation.map_or(!records.has_past, |known| {
-            !records.incarnation.continues(known)
-        });
-        if is_new {
+        let is_unknown = self.first_revision == 0 && !records.has_past;
+        let is_other = |known| !records.incarnation.continues(known);
+        if is_unknown || self.incarnation.is_some_and(is_other) {
             self.first_revision = head.next_revision();
+            self.claims.clear();
         }
         self.incarnation = Some(records.incarnation);
+    }
+
+    fn is_named(&self, name: &str) -> bool {
+        name == self.target || name == self.name
+    }
+
+    pub(crate) fn has_claimed(&self, record: &Path<'_>) -> bool {
+        !self.claims.is_empty() && self.claims.contains(&claim_of(record))
+    }
+
+    pub(crate) fn claim(&mut self, record: &Path<'_>) {
+        if self.claims.len() >= CLAIMED_RECORDS_MAX {
+            self.claims.remove(0);
+        }
+        self.claims.push(claim_of(record));
     }
 
     pub(crate) fn note_move(&mut self, to: &Path<'_>) {
@@ -169,6 +189,11 @@ impl Source {
         }
         log(state, id, cursor);
     }
+}
+
+fn claim_of(record: &Path<'_>) -> [u8; 8] {
+    let hash = named("dhlrs claimed record 1", record.as_str());
+    hash.first_chunk().copied().unwrap_or_default()
 }
 
 /// At the limit, forgets a dismissed source, or else the one with the oldest contact.
@@ -273,48 +298,54 @@ impl Forwards {
 
     /// Dismisses moved records, and returns a report for each forward that had some.
     ///
-    /// `target` selects forwards by their target, and incoming ones also by their source. A source that it selects leaves the
-    /// list until its next contact, unless it is alive and had moved records.
-    pub(crate) fn dismiss_sources(
+    /// `target` selects forwards by their target, and incoming ones also by their source.
+    pub(crate) fn dismiss_moves(
         &self,
         state: &mut State,
         target: Option<&str>,
     ) -> Vec<BacklogReport> {
         let mut reports = Vec::new();
-        let mut report = |pattern: &str, target: &str| {
-            let mut report = BacklogReport::default();
-            pattern.clone_into(&mut report.pattern);
-            target.clone_into(&mut report.target);
-            reports.push(report);
-        };
         for outlet in self.list.iter().map(|running| &running.outlet) {
             let mut moves = own_moves(&state.head, outlet.id);
             if is_open(&moves) && target.is_none_or(|target| target == outlet.target) {
                 moves.dismissed = moves.count;
                 log(state, moves_id(outlet.id), to_cursor(&moves));
-                report(&outlet.pattern, &outlet.target);
+                reports.push(report(&outlet.pattern, &outlet.target));
             }
         }
         for (id, heard_ms, mut source) in Vec::from_iter(listed(&state.head)) {
-            let is_named = target.is_some_and(|own| own == source.target || own == source.name);
-            let has_moves = is_open(&source.moves);
-            if !(is_named || target.is_none() && has_moves) {
-                continue;
+            if is_open(&source.moves) && target.is_none_or(|own| source.is_named(own)) {
+                source.moves.dismissed = source.moves.count;
+                source.save(state, id, heard_ms);
+                reports.push(report(&source.name, &source.target));
             }
-            let is_silent = self.now.wall_ms.saturating_sub(heard_ms) > SILENT_MS;
-            let leaves = is_named && (is_silent || !has_moves);
-            source.moves.dismissed = source.moves.count;
-            let cursor = TopicCursor {
-                revision: if leaves { DISMISSED } else { heard_ms },
-                ..to_cursor(&source)
-            };
-            log(state, id, cursor);
-            report(&source.name, &source.target);
         }
         state.tickets.require_sync();
         reports.truncate(SOURCES_LISTED_MAX);
         reports
     }
+}
+
+/// Takes the sources with this name or target off the list until their next contact, and returns their reports.
+pub(crate) fn dismiss(state: &mut State, name: &str) -> Vec<BacklogReport> {
+    let chosen = listed(&state.head).filter(|(.., source)| source.is_named(name));
+    let mut reports = Vec::new();
+    for (id, _, source) in Vec::from_iter(chosen.take(SOURCES_LISTED_MAX)) {
+        let cursor = TopicCursor {
+            revision: DISMISSED,
+            ..to_cursor(&source)
+        };
+        log(state, id, cursor);
+        reports.push(report(&source.name, &source.target));
+    }
+    reports
+}
+
+fn report(pattern: &str, target: &str) -> BacklogReport {
+    let mut report = BacklogReport::default();
+    pattern.clone_into(&mut report.pattern);
+    target.clone_into(&mut report.target);
+    report
 }
 
 pub(crate) const fn is_open(moves: &MovedRecords) -> bool {
