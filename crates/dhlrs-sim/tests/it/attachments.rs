@@ -3,7 +3,7 @@
 use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_engine::{AccessList, Input};
-use dhlrs_sim::{Cluster, Loss, NodeIndex, WireId};
+use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};
 use dhlrs_store::{Forward, Mirroring};
 use dhlrs_wire::access::KeyLine;
 use dhlrs_wire::{BacklogAction, BlobRequest, ProblemKind, RefusalKind, Request};
@@ -407,8 +407,14 @@ fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_br
         let attributes = attributes.clone();
         edits.push(Edit::SetAttributes { path, attributes }.into());
     }
-    sites.cluster.write(shop, "shop/p/s", edits, 5_000);
+    let call = sites.cluster.write(shop, "shop/p/s", edits, 5_000);
     sites.drain();
+    sites.cluster.answer(call).unwrap().as_ref().unwrap();
+    for happening in sites.cluster.take_happenings() {
+        if let Happening::Warning(_, warning) = happening {
+            assert!(!warning.contains("refused"), "{warning}");
+        }
+    }
     assert_eq!(shown(&sites.cluster, archive, "s", "in.neighbour"), Some(7));
     assert_eq!(sites.archived("own").unwrap(), b"own");
     assert_eq!(sites.archived("kept").unwrap(), b"kept");
