@@ -171,6 +171,38 @@ fn an_omitted_forward_collects_in_its_mode_and_sends_only_when_it_is_given_again
 }
 
 #[test]
+fn a_forward_stays_an_archive_until_its_saved_option_is_dropped() {
+    let world = World::new();
+    let centre = serve(&world, "--name centre/main");
+    let start = |forward: &str| {
+        serve(
+            &world,
+            &format!("--connect {} --forward '{forward}'", centre.url),
+        )
+    };
+    let is_archived = |shop: Server, label: &str| {
+        let order = format!("//main/orders.{label}");
+        shop.dhlrs(&world, &["set", &order, "1"]).ok();
+        shop.dhlrs(&world, &["rm", &order]).ok();
+        shop.dhlrs(&world, &["set", "//main/orders.last", label])
+            .ok();
+        centre
+            .dhlrs(&world, &["wait", "//main/shop.last", label])
+            .ok();
+        shop.terminate();
+        centre
+            .dhlrs(&world, &["get", &format!("//main/shop.{label}")])
+            .code
+            == 0
+    };
+    start(&format!("keep=orders.*,{FORWARD}")).terminate();
+    assert!(is_archived(start(FORWARD), "a"));
+    assert!(is_archived(start(&FORWARD.replace("**", "*")), "b"));
+    run(&world, "dhlrs setup drop forward").ok();
+    assert!(!is_archived(start(FORWARD), "c"));
+}
+
+#[test]
 fn a_dropped_forward_loses_its_backlog_and_reports_a_gap_if_it_returns() {
     let world = World::new();
     let given = format!("--forward '{FORWARD}'");

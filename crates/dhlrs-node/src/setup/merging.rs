@@ -76,7 +76,7 @@ impl Merge {
         Ok(())
     }
 
-    /// Records the given options. A given topic gets the `?history` of the saved one.
+    /// Records the given options. A given topic gets the `?history` of the saved one, and a given forward its `keep`.
     pub(crate) fn take_given(
         &mut self,
         name: &NodeName,
@@ -92,6 +92,7 @@ impl Merge {
                 continue;
             };
             self.take_topics(&store, options);
+            self.keep_archives(&store, options);
             for forward in &options.forwards {
                 // The forward continues the backlog of these spellings.
                 let spellings = forward.other_spellings().into_iter();
@@ -108,6 +109,38 @@ impl Merge {
                 warn!(
                     "this start replaces the saved option {} {}",
                     part.kind(),
+                    part.value()
+                );
+            }
+        }
+    }
+
+    /// Gives a forward without a mode or without records those of its saved archive.
+    fn keep_archives(&self, store: &str, options: &mut StoreOptions) {
+        let outlets = &mut options.outlets;
+        let given = outlets.modes.iter_mut().zip(&mut outlets.records);
+        for (forward, (mode, records)) in options.forwards.iter().zip(given) {
+            if *mode == ForwardMode::Exact || records.is_some() {
+                continue;
+            }
+            let mut spellings = [forward.pattern.clone()]
+                .into_iter()
+                .chain(forward.other_spellings());
+            let saved = spellings.find_map(|pattern| {
+                let key = SetupPart(forward_part(store, forward, &pattern, SavedMode::Plain)).key();
+                self.saved.parts.iter().find(|part| part.key() == key)
+            });
+            let Some(part @ SetupPart(Part::Forward { mode: saved, .. })) = saved else {
+                continue;
+            };
+            match saved {
+                SavedMode::Plain | SavedMode::Exact => continue,
+                SavedMode::Keep => {}
+                SavedMode::KeepRecords(pattern) => *records = Pattern::parse(pattern).ok(),
+            }
+            if std::mem::replace(mode, ForwardMode::Keep) != ForwardMode::Keep {
+                warn!(
+                    "the saved option forward {} keeps its prefix, although this start omits it: end it with `dhlrs setup drop`",
                     part.value()
                 );
             }
