@@ -57,7 +57,7 @@ impl Forward {
         ))
     }
 
-    /// Returns the records of an archive that names none. `None`: they are ambiguous, or have no content.
+    /// Returns the records of a forward that names none. `None`: they are ambiguous, or have no content.
     pub(crate) fn implied_records(&self) -> Option<Pattern> {
         let is_implied = self.pattern.query().is_none() && self.ambiguity_of_records("").is_none();
         is_implied.then(|| self.pattern.clone())

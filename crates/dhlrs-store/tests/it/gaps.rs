@@ -34,7 +34,7 @@ fn overflow(gateway: &mut Gateway) {
 }
 
 #[test]
-fn a_repair_outlasts_a_restart_and_removes_nothing() {
+fn a_repair_outlasts_a_restart_and_reports_the_records_that_it_leaves() {
     let mut gateway = with_tanks(ForwardMode::Plain);
     overflow(&mut gateway);
     assert!(has_gap(&mut gateway));
@@ -42,7 +42,7 @@ fn a_repair_outlasts_a_restart_and_removes_nothing() {
     gateway.ask(BacklogAction::Repair);
     gateway.restart();
     gateway.measure_offline(10);
-    assert!(!has_gap(&mut gateway));
+    assert!(has_gap(&mut gateway));
     assert_eq!(gateway.labels_at_centre(), ["a", "b", "c", "count"]);
     assert!(gateway.arrived.is_sorted_by(|a, b| a < b));
 }

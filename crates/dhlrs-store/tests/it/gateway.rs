@@ -87,6 +87,7 @@ impl Log {
 }
 
 pub(crate) struct Options {
+    pub(crate) pattern: &'static str,
     pub(crate) target: &'static str,
     pub(crate) mode: ForwardMode,
     pub(crate) records: Option<&'static str>,
@@ -103,6 +104,7 @@ pub(crate) struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
+            pattern: PATTERN,
             target: "base/main/orders/site",
             mode: ForwardMode::Plain,
             records: None,
@@ -176,7 +178,7 @@ impl Gateway {
         if let Some(limit) = options.released_limit {
             config.limits.forward_log_bytes_max = limit;
         }
-        let pattern = PATTERN.parse().unwrap();
+        let pattern = options.pattern.parse().unwrap();
         config.forwards.push(Forward {
             pattern,
             to: options.target.parse().unwrap(),

@@ -67,6 +67,7 @@ mod reads;
 mod record_history;
 mod records;
 mod released_answers;
+mod repairs;
 mod replaced_values;
 mod replica_images;
 mod replicas;

@@ -5,9 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{
-    Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Row, Snapshot, Value, marks,
-};
+use dhlrs_bag::{Attributes, BagNode, Content, Edit, GuardedEdit, Row, Snapshot, Value, marks};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{ArchivedRecords, Extra, Intent, MESSAGE_BYTES_MAX, Request};
 
@@ -16,7 +14,7 @@ use crate::config::outlets::ForwardMode;
 use crate::serving::forward::echo::written_path;
 use crate::serving::forward::order::is_placement;
 use crate::serving::forward::sender::Sending;
-use crate::serving::forward::translate::Way;
+use crate::serving::forward::translate::{Way, merge_bag, replace_bag};
 use crate::serving::forward::{cause, named};
 
 /// Filters the messages of one revision. All paths are those of the target.
@@ -63,15 +61,14 @@ impl<'a> ArchiveFilter<'a> {
     /// Lets each record that the tree `before` lacks replace its archived namesake. Call it before the edits join the backlog.
     pub(super) fn replace_new_records(&self, edits: &mut [GuardedEdit], before: &Snapshot) {
         for GuardedEdit { edit, .. } in edits.iter_mut().filter(|_| self.records.is_some()) {
-            if let Edit::Merge { branch, .. } = &*edit
-                && let [row] = branch.rows()
+            if matches!(edit, Edit::Merge { .. })
                 && let path = written_path(edit).into_owned()
                 && self.depth_in_record(&path) == Some(0)
                 && self
                     .source_path(&path)
                     .is_some_and(|here| before.stored_node(&here).is_none())
             {
-                *edit = empty_bag(path, row.attributes.clone());
+                replace_bag(edit);
             }
         }
     }
@@ -93,6 +90,10 @@ impl<'a> ArchiveFilter<'a> {
             self.removed = Some(path);
             return false;
         }
+        // An archive replaces only its own records.
+        if self.depth_in_record(&path).is_none() {
+            merge_bag(edit);
+        }
         let is_item = self.is_next_item(&path);
         match edit {
             Edit::Merge { branch, .. } if let [Row { attributes, .. }] = branch.rows() => {
@@ -100,8 +101,8 @@ impl<'a> ArchiveFilter<'a> {
                 let is_replaced = is_within(&path, &self.removed);
                 let is_whole = is_replaced || self.has_whole_bags;
                 if is_item || is_whole && self.depth_in_record(&path) == Some(0) {
-                    self.replaced = Some(path.clone());
-                    *edit = empty_bag(path, attributes.clone());
+                    self.replaced = Some(path);
+                    replace_bag(edit);
                 } else if is_replaced
                     || is_whole && marks::Shape::of(attributes) == Some(marks::Shape::List)
                 {
@@ -279,14 +280,4 @@ fn hash(path: &Path<'_>, value: Option<&Value>, attributes: &Attributes) -> u64 
 
 fn is_within(path: &Path<'_>, top: &Option<Path<'static>>) -> bool {
     top.as_ref().is_some_and(|top| path.starts_with(top))
-}
-
-fn empty_bag(path: Path<'static>, attributes: Attributes) -> Edit {
-    Edit::Set {
-        path,
-        content: Some(Branch::new().into()),
-        attributes: Some(attributes),
-        position: None,
-        overwrite: false,
-    }
 }

@@ -26,7 +26,7 @@ use crate::serving::forward::order::{Side, is_placement, placement, sibling};
 use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::refusals::{Refusals, Resend};
 use crate::serving::forward::sender::is_passing;
-use crate::serving::forward::translate::node_edit;
+use crate::serving::forward::translate::{Translation, node_edit, replace_bag};
 use crate::serving::forward::window::Message;
 use crate::serving::records::stored_children;
 
@@ -47,6 +47,7 @@ pub(super) enum Task {
     Fill,
     /// Send the latest content of the refused paths.
     Retry,
+    /// Send the values. Unless the target is an archive, also make each list and record equal, and run the check.
     SendValues,
     /// Remove everything that exists only in the target, and send the values.
     MakeEqual,
@@ -59,6 +60,7 @@ pub(super) struct Comparison {
     pub(super) revision: u64,
     tree: Snapshot,
     forward: Forward,
+    translation: Translation,
     /// The records of an archive. Its target decides about each of them as a whole.
     records: Option<Pattern>,
     shard: Option<Shard>,
@@ -86,6 +88,10 @@ pub(super) struct Comparison {
     pub(super) refusals: Refusals,
     /// The first value that the target has kept, because it differs.
     pub(super) difference: Option<Refusal>,
+    /// The first bag node that only the target has, and that a repair leaves there.
+    pub(super) foreign: Option<String>,
+    /// Whether a repair could not read the target. It then rewrites each list and record.
+    pub(super) is_blind: bool,
 }
 
 #[derive(Debug)]
@@ -115,6 +121,7 @@ impl Comparison {
     pub(super) fn new(
         task: Task,
         forward: &Forward,
+        translation: Translation,
         outlet: &Outlet,
         tree: Snapshot,
         revision: u64,
@@ -123,17 +130,23 @@ impl Comparison {
         let mut tried = outlet.refusals.clone();
         tried.paths.retain(|top, resend| match task {
             Task::Check | Task::Fill => false,
-            Task::SendValues => *resend != Resend::Whole,
             Task::Retry if *resend == Resend::Order => {
                 !outlet.refusals.contents().any(|path| path.starts_with(top))
             }
-            Task::Retry | Task::MakeEqual => true,
+            Task::Retry | Task::SendValues | Task::MakeEqual => true,
         });
         let mut subtrees = match task {
             Task::Check => Vec::new(),
             Task::Fill => vec![(top, Resend::Lacking)],
             Task::Retry => refused_subtrees(forward, &tried, &tree),
-            Task::SendValues | Task::MakeEqual => vec![(top, Resend::Values)],
+            Task::SendValues => {
+                // The values alone would not repeat a refused removal.
+                let mut subtrees = refused_subtrees(forward, &tried, &tree);
+                subtrees.retain(|(_, resend)| *resend == Resend::Whole);
+                subtrees.push((top, Resend::Values));
+                subtrees
+            }
+            Task::MakeEqual => vec![(top, Resend::Values)],
         };
         let mut refusals = Refusals::default();
         // The source has removed a record that its archive has never accepted.
@@ -157,10 +170,12 @@ impl Comparison {
             revision,
             tree,
             forward: forward.clone(),
+            translation,
             shard: outlet.shard,
             records: outlet.records.clone(),
             stage: Stage::Opening,
             reads: matches!(task, Task::Check | Task::MakeEqual)
+                || task == Task::SendValues && outlet.mode != ForwardMode::Keep
                 || task == Task::Fill && outlet.gaps.goal == Some(Goal::Check),
             is_optional: outlet.gaps.goal == Some(Goal::Check),
             has_asked: false,
@@ -178,6 +193,8 @@ impl Comparison {
             tried,
             refusals,
             difference: None,
+            foreign: None,
+            is_blind: false,
         };
         comparison.rewind();
         comparison
@@ -225,6 +242,7 @@ impl Comparison {
             *self = Self::new(
                 self.task,
                 &self.forward,
+                self.translation.clone(),
                 outlet,
                 self.tree.clone(),
                 self.revision,
@@ -284,6 +302,14 @@ impl Comparison {
     ) -> Outcome {
         match (&self.stage, answer) {
             (Stage::Reading(_), Ok(Reply::Page(page))) => self.take_page(&page, newest, refused),
+            (Stage::Reading(_), Err(refusal))
+                if self.task == Task::SendValues
+                    && (matches!(refusal.kind(), RefusalKind::Denied | RefusalKind::Timeout)
+                        || !is_passing(refusal.kind())) =>
+            {
+                self.is_blind = true;
+                self.end_reading(Outcome::Continues)
+            }
             // A key without read permission cannot run the check.
             (Stage::Reading(_), Err(refusal))
                 if self.is_optional
@@ -361,7 +387,10 @@ impl Comparison {
             if (self.shard).is_some_and(|shard| shard.may_be_of_another(&self.tree, &here)) {
                 continue;
             }
-            if self.task == Task::MakeEqual {
+            let is_unit = |depth| self.translation.is_unit(&self.tree, &here.head(depth));
+            if self.task == Task::MakeEqual
+                || self.task == Task::SendValues && (0..=here.depth()).any(is_unit)
+            {
                 self.note_removals(row, &here, there);
                 continue;
             }
@@ -373,12 +402,15 @@ impl Comparison {
                     .iter()
                     .all(|tree| tree.stored_node(&here).is_none())
             {
-                return self.end_reading(Outcome::Checked(Some(there.to_string())));
+                if self.task != Task::SendValues {
+                    return self.end_reading(Outcome::Checked(Some(there.to_string())));
+                }
+                self.foreign.get_or_insert_with(|| there.to_string());
             }
         }
         self.stage = match page.next {
             Some(cursor) => Stage::Reading(Some(cursor)),
-            None if self.task != Task::MakeEqual => {
+            None if matches!(self.task, Task::Check | Task::Fill) => {
                 return self.end_reading(Outcome::Checked(None));
             }
             None => Stage::Opening,
@@ -481,6 +513,9 @@ impl Comparison {
                 let is_record = archive.depth_in_record(&written_path(&edit.edit)).is_some();
                 if *resend == Resend::Lacking && !is_record {
                     edit.precondition = Some(Precondition::Missing);
+                }
+                if self.is_blind && self.translation.is_unit(&self.tree, &path) {
+                    replace_bag(&mut edit.edit);
                 }
                 self.queue_placements(&path);
                 return Some(edit);

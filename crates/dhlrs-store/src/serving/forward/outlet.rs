@@ -21,7 +21,7 @@ use crate::serving::forward::refusals::Refusals;
 use crate::state::State;
 use crate::state::head::Head;
 
-pub(super) const FOREIGN: &str = "the target has bag nodes that the source lacks; they come from an earlier source or another writer";
+pub(super) const FOREIGN: &str = "the target has bag nodes that the source lacks; they come from an earlier source or another writer, or their removal was lost";
 
 #[derive(Debug)]
 pub(crate) struct Outlet {
@@ -224,6 +224,15 @@ impl Outlet {
                 .push(format!("{}: {}", self.name(), describe(cause)));
         }
         self.plan_repair();
+    }
+
+    /// Lists a problem for a bag node that only the target has. `None`: there is no such bag node.
+    pub(super) fn report_foreign(&mut self, path: Option<String>) {
+        if let Some(path) = path {
+            self.gaps.foreign = Foreign::Reported;
+            self.warnings
+                .push(format!("{}: {FOREIGN}: {path}", self.name()));
+        }
     }
 
     /// Schedules the repair of an open gap for a forward in `Exact` mode, unless the repair needs an admin.

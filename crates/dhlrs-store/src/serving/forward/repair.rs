@@ -10,7 +10,7 @@ use crate::request::ErrandId;
 use crate::serving::forward::Errand;
 use crate::serving::forward::comparison::{Comparison, Outcome, Task};
 use crate::serving::forward::content::is_empty;
-use crate::serving::forward::outlet::{FOREIGN, describe};
+use crate::serving::forward::outlet::describe;
 use crate::serving::forward::probe::PROBE_MS;
 use crate::serving::forward::sender::Sending;
 use crate::serving::forward::window::QUICK_MS_MAX;
@@ -171,6 +171,7 @@ impl Sending<'_> {
         running.mending.comparison = Some(Comparison::new(
             task,
             &running.forward,
+            running.translation.clone(),
             outlet,
             tree,
             published.revision,
@@ -340,11 +341,7 @@ impl Sending<'_> {
             outlet.gaps.open = None;
         }
         outlet.gaps.foreign = Foreign::Absent;
-        if let Some(path) = foreign {
-            outlet.gaps.foreign = Foreign::Reported;
-            let warning = format!("{}: {FOREIGN}: {path}", outlet.name());
-            self.out.push(Output::Warning(warning));
-        }
+        outlet.report_foreign(foreign);
         outlet.plan_repair();
     }
 
@@ -370,17 +367,20 @@ impl Sending<'_> {
             (Task::SendValues | Task::MakeEqual, _) => {
                 gaps.goal = None;
                 gaps.open = None;
-                gaps.foreign.keep();
+                if comparison.task == Task::MakeEqual || gaps.foreign != Foreign::Kept {
+                    gaps.foreign = Foreign::Absent;
+                    gaps.goal = comparison.is_blind.then_some(Goal::Check);
+                }
             }
-        }
-        if comparison.task == Task::MakeEqual {
-            gaps.foreign = Foreign::Absent;
         }
         if let Some(difference) = comparison.difference {
             gaps.open.get_or_insert(GapCause::Differs);
             let cause = describe(GapCause::Differs);
             let warning = format!("{}: {cause}: {difference}", outlet.name());
             self.out.push(Output::Warning(warning));
+        }
+        if outlet.gaps.foreign == Foreign::Absent {
+            outlet.report_foreign(comparison.foreign);
         }
         outlet
             .refusals

@@ -204,7 +204,11 @@ impl Running {
             return self.forward.pattern.clone_from(&given.pattern);
         };
         let is_undecided = record.records_of_next > 0 && pattern == given.pattern;
-        let covered = given.with_pattern(pattern).covered();
+        let spelled = given.with_pattern(pattern);
+        let covered = spelled.covered();
+        self.translation.records = spelled
+            .implied_records()
+            .filter(|_| record.records_of_next == 0);
         self.outlet.sender.pattern = covered.clone();
         self.translation.forward.pattern = covered;
         self.translation.is_whole = true;

@@ -9,17 +9,18 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::{
     Attributes, BagNode, Branch, Change, ChangeKind, Changes, Content, Edit, GuardedEdit, Label,
-    Row, Snapshot, Value,
+    Row, Snapshot, Value, marks,
 };
 use dhlrs_codec as codec;
 use dhlrs_document::blob_of;
-use dhlrs_path::Path;
+use dhlrs_path::{Path, Pattern};
 use dhlrs_trigger::touches_below;
 use dhlrs_wire::{EDITS_MAX, PAGE_BYTES_MAX};
 
 use crate::config::Forward;
 use crate::config::shard::Shard;
 use crate::planted::MirrorFault;
+use crate::serving::forward::echo::written_path;
 use crate::serving::forward::order::{only_reorders, placements};
 
 /// The settings that determine the messages of a revision.
@@ -31,6 +32,8 @@ pub(super) struct Translation {
     pub(super) is_whole: bool,
     /// Whether other shards may send to the same target.
     pub(super) is_sharded: bool,
+    /// The matches, if they are records. `None`: the pattern does not say where a record begins.
+    pub(super) records: Option<Pattern>,
 }
 
 impl Translation {
@@ -40,8 +43,88 @@ impl Translation {
             forward: forward.clone(),
             is_whole: false,
             is_sharded: false,
+            records: None,
         }
     }
+
+    /// Whether a path has a *unit*: a scalar, a list or a record that the forward sends with its content. The target must not
+    /// merge a unit with its namesake.
+    pub(super) fn is_unit(&self, tree: &Snapshot, path: &Path<'_>) -> bool {
+        let pattern = &self.forward.pattern;
+        let is_record = || (self.records.as_ref()).is_some_and(|own| own.matches_path(path));
+        self.is_whole
+            && pattern.query().is_none()
+            && pattern.matches_path(path)
+            && !(self.is_sharded && Shard::shares_bag(path))
+            && tree.stored_node(path).is_some_and(|node| {
+                let is_list = marks::Shape::of(node.attributes()) == Some(marks::Shape::List);
+                node.stored_value().is_some() || is_list || is_record()
+            })
+    }
+
+    /// Lets each unit that a revision creates replace its namesake. Several sources may append to a list at the target path
+    /// itself, so that list is merged.
+    fn replace_new_units(&self, edits: &mut [GuardedEdit], before: &Snapshot, after: &Snapshot) {
+        for GuardedEdit { edit, .. } in edits {
+            if matches!(edit, Edit::Merge { .. })
+                && let there = written_path(edit).into_owned()
+                && there.depth() > self.forward.to.path().depth()
+                && let Some(here) = self.forward.path_at_source(&there)
+                && before.stored_node(&here).is_none()
+                && self.is_unit(after, &here)
+            {
+                replace_bag(edit);
+            }
+        }
+    }
+}
+
+/// Turns the edit that merges a bag into one that replaces the bag. Other edits stay.
+pub(super) fn replace_bag(edit: &mut Edit) {
+    if let Edit::Merge { branch, .. } = &*edit
+        && let [row] = branch.rows()
+    {
+        *edit = Edit::Set {
+            path: written_path(edit).into_owned(),
+            content: Some(Branch::new().into()),
+            attributes: Some(row.attributes.clone()),
+            position: None,
+            overwrite: false,
+        };
+    }
+}
+
+/// The inverse of [`replace_bag`].
+pub(super) fn merge_bag(edit: &mut Edit) {
+    if let Edit::Set {
+        path,
+        content: Some(Content::Branch(_)),
+        attributes: Some(attributes),
+        ..
+    } = &*edit
+        && let Some(merge) = bag_edit(path.clone(), attributes.clone())
+    {
+        *edit = merge;
+    }
+}
+
+/// Returns the edit that makes sure that the target is a bag with these attributes, and keeps the bag's children.
+fn bag_edit(target: Path<'static>, attributes: Attributes) -> Option<Edit> {
+    let label = target.last().and_then(|step| step.label().map(Label::new));
+    let (Some(parent), Some(Ok(label))) = (target.parent(), label) else {
+        return (!attributes.is_empty()).then_some(Edit::SetAttributes {
+            path: target,
+            attributes,
+        });
+    };
+    let row = Row {
+        attributes,
+        ..Row::bag(0, label)
+    };
+    Some(Edit::Merge {
+        path: parent.into_owned(),
+        branch: Branch::from_rows([row]).ok()?,
+    })
 }
 
 /// Returns the edits that apply a revision to the target, in as few messages as possible. This is a pure function, so
@@ -75,6 +158,7 @@ pub(super) fn messages(
     }
     let mut edits = translator.edits;
     if *is_whole {
+        translation.replace_new_units(&mut edits, before, after);
         edits.extend(placements(forward, &changes.list, &appended, after));
     }
     packed(edits)
@@ -328,28 +412,9 @@ impl Translator<'_> {
         }
     }
 
-    /// Makes sure that the target is a bag with these attributes, and keeps the bag's children.
     fn bag(&mut self, target: Path<'static>, attributes: Attributes) {
-        let label = target.last().and_then(|step| step.label().map(Label::new));
-        let (Some(parent), Some(Ok(label))) = (target.parent(), label) else {
-            if !attributes.is_empty() {
-                self.push(Edit::SetAttributes {
-                    path: target,
-                    attributes,
-                });
-            }
-            return;
-        };
-        let row = Row {
-            attributes,
-            ..Row::bag(0, label)
-        };
-        if let Ok(branch) = Branch::from_rows([row]) {
-            self.push(Edit::Merge {
-                path: parent.into_owned(),
-                branch,
-            });
-        }
+        self.edits
+            .extend(bag_edit(target, attributes).map(GuardedEdit::from));
     }
 
     fn push(&mut self, edit: Edit) {
