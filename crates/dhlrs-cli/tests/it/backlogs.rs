@@ -143,12 +143,13 @@ fn beyond_the_bound_the_status_counts_the_lost_changes_and_an_exact_target_ends_
         problems(&world, &gate, "forward_gap") == 1
     });
 
-    assert_eq!(
-        run(&world, &gate, "forward repair //main"),
-        "r.** -> centre/p/main/r\trepaired\n"
-    );
+    let repair = gate.dhlrs(&world, &["forward", "repair", "//main", "--timeout", "60s"]);
+    assert_eq!(repair.code, 1, "{repair:?}");
+    assert_eq!(repair.out, "r.** -> centre/p/main/r\tincomplete\n");
+    assert!(repair.err.contains("that the source lacks"), "{repair:?}");
     let repaired = tree(&world, &target, "main");
     assert_eq!([&repaired["gone"], &repaired["early"]], [1, 1]);
+    run(&world, &gate, "forward dismiss //main");
     assert_eq!(status(&world, &gate)["problems"], json!([]));
 }
 
@@ -254,6 +255,34 @@ fn a_late_forward_begins_with_the_present_values_or_from_now() {
     let exact = format!("--forward=exact,{later}");
     let refused = world.dhlrs(&["serve", "--memory", &exact]);
     assert!(refused.err.contains("not exact"), "{refused:?}");
+}
+
+#[test]
+fn a_repair_fails_while_the_target_refuses_a_record() {
+    let world = World::new();
+    let gate = gateway(&world, "gate", &["--forward", PLAIN]);
+    let check = "main/r.*: total >= 0";
+    let _target = world.serve(&[
+        "--name",
+        "centre/p",
+        "--memory",
+        "--connect",
+        &gate.url,
+        "--check",
+        check,
+    ]);
+    run(&world, &gate, "set //main/r.bad.total 1");
+    until_sent(&world, &gate);
+    gate.dhlrs(&world, &["set", "//main/r.bad.total", "--", "-1"])
+        .ok();
+    let repair = gate.dhlrs(&world, &["forward", "repair", "//main", "--timeout", "60s"]);
+    assert_eq!(repair.code, 1, "{repair:?}");
+    assert!(repair.err.contains("has refused at `r.bad"), "{repair:?}");
+    run(&world, &gate, "set //main/r.bad.total 2");
+    assert_eq!(
+        run(&world, &gate, "forward repair //main"),
+        "r.** -> centre/p/main/r\trepaired\n"
+    );
 }
 
 /// Lets a gateway send one value, and replaces it by an empty one with this forward.
