@@ -32,12 +32,13 @@ use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::serving::forward::cause::answer_id;
 
-/// Decodes the gaps of an outlet. Up to 0.1.3, they end before the fields `seen` and `lost`.
+/// Decodes the gaps of an outlet. Up to 0.1.3, they end before the field `seen`.
 pub(crate) fn decode_gaps(cursor: &TopicCursor) -> Result<Gaps, StoreError> {
     from_cursor(cursor).or_else(|_| {
         let mut longer = cursor.clone();
-        // A zero byte encodes `None`.
-        longer.position.get_or_insert_default().push_str("\0\0");
+        // A zero byte encodes `None` or `false`.
+        let text = longer.position.get_or_insert_default();
+        text.push_str("\0\0\0\0\0");
         from_cursor(&longer)
     })
 }

@@ -294,7 +294,7 @@ fn an_archive_and_a_mirror_keep_a_file_and_a_strong_store_gets_a_gap() {
     for node in [&shop, &centre] {
         let status = || node.dhlrs(&world, &["status"]).out;
         until("the gap is listed", || {
-            status().contains("without their attached files")
+            status().contains("may lack attached files")
         });
     }
     assert_eq!(shop.terminate().code, 0);

@@ -321,3 +321,26 @@ async fn a_backlog_outlasts_checkpoints_and_power_cuts_of_all_members() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_first_copy_precedes_the_backlog_after_checkpoints_and_changes_of_the_leader() {
+    let mut lab = Lab::with(|config| config.checkpoint_bytes_min(1_000)).await;
+    lab[0].store().set("data.a", 1).await.unwrap();
+    lab[0].store().set("data.b", 2).await.unwrap();
+    lab.configure(|config| with_outlets(config).checkpoint_bytes_min(1_000));
+    for member in 0..3 {
+        lab.restart(member).await;
+    }
+    wait_ms(5_000).await;
+    lab[0].store().remove("data.b").await.unwrap();
+    lab[0].store().set("data.a", 3).await.unwrap();
+    cause_checkpoints(&lab).await;
+    for member in 0..3 {
+        lab.restart(member).await;
+    }
+    let (_node, copy) = target(&lab).await;
+    let forwarded = numbers(&copy).await;
+    wait_ms(30_000).await;
+    assert_eq!(*forwarded.lock().unwrap(), [1, 2, 3]);
+    assert_eq!(lab.problems(lab.leader()).await, [""; 0]);
+}

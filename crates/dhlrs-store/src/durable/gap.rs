@@ -32,6 +32,18 @@ pub(crate) struct Gaps {
     pub(crate) seen: Option<Revision>,
     /// The last loss of this store that a probe has found. Its gap is reported only once.
     pub(crate) lost: Option<Loss>,
+    /// The revision whose values the first copy of a forward has to send. `None`: no first copy is pending.
+    pub(crate) first_copy: Option<u64>,
+    pub(crate) leftovers: Leftovers,
+}
+
+/// The light gaps of a forward, which may be open beside a [`GapCause`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Leftovers {
+    /// Whether the first copy has found other values at the target, and has left them.
+    pub(crate) differs: bool,
+    /// Whether the target may lack attached files.
+    pub(crate) lacks_files: bool,
 }
 
 /// A revision that the target of a forward has received, and its source has lost.
@@ -54,14 +66,8 @@ pub enum GapCause {
     Refused,
     /// The store has run without the forward.
     Interrupted,
-    /// The store had values before the forward began. The first copy closes this gap.
+    /// The store had values before the forward began, and may have removed some before their first copy.
     EarlierValues,
-    /// Like `EarlierValues`, but the gap `Interrupted` remains after the first copy.
-    Resumed,
-    /// The first copy has found other values at the target, and has left them.
-    Differs,
-    /// Bag nodes have arrived without their attached files.
-    Files,
 }
 
 /// Whether the target has bag nodes that a new or empty source lacks. Those bag nodes may be the only copy of a former
@@ -98,7 +104,14 @@ pub(crate) enum Goal {
 impl Gaps {
     /// Whether the first copy of a forward has not ended yet.
     pub(crate) const fn awaits_first_copy(&self) -> bool {
-        matches!(self.open, Some(GapCause::EarlierValues | GapCause::Resumed))
+        self.first_copy.is_some()
+    }
+
+    /// Closes all gaps, after a repair or a dismissal.
+    pub(crate) fn close(&mut self) {
+        self.open = None;
+        self.first_copy = None;
+        self.leftovers = Leftovers::default();
     }
 
     /// Whether a topic keeps the keys that its store lacks.

@@ -22,6 +22,7 @@ pub(crate) mod missing_changes;
 mod notices;
 pub(crate) mod order;
 mod outlet;
+mod present;
 mod probe;
 pub(crate) mod publishing;
 pub(crate) mod recent;
@@ -299,7 +300,7 @@ impl Forwards {
             {
                 None => running.outlet.backlog.forget_upto(revision),
                 Some(cursor) if revision > cursor.revision && running.outlet.concerns(changes) => {
-                    running.take(changes, before, after, is_new);
+                    running.take(head, changes, before, after, is_new);
                 }
                 Some(_) => {}
             }

@@ -1,9 +1,12 @@
 //! The checks of a store, and the refusals that no caller has seen.
 
+use std::collections::VecDeque;
+
 use dhlrs_clock::Time;
-use dhlrs_wire::{Problem, ProblemKind, Refusal};
+use dhlrs_wire::{Problem, ProblemKind, REFUSED_PATHS_MAX, Refusal};
 
 use crate::config::check::Check;
+use crate::durable::session::SessionId;
 
 /// The time for which the status reports a refused write of a rule or a trigger.
 const REPORTED_MS: u64 = 24 * 3_600_000;
@@ -13,6 +16,8 @@ pub(crate) struct Checks {
     pub(crate) list: Vec<Check>,
     pub(crate) writer: CheckedWriter,
     unseen: Option<Unseen>,
+    /// The last refused records of forwards, each with its session and the text of its path.
+    forwarded: VecDeque<(SessionId, String, Refusal)>,
 }
 
 /// The source of the write that is being executed.
@@ -34,6 +39,22 @@ struct Unseen {
 }
 
 impl Checks {
+    /// Records that a check has refused a record of a forward, whose later messages may be in flight already.
+    pub(crate) fn note_forwarded(&mut self, session: SessionId, record: &str, refusal: &Refusal) {
+        if self.earlier_refusal(session, record).is_none() {
+            if self.forwarded.len() == REFUSED_PATHS_MAX {
+                self.forwarded.pop_front();
+            }
+            (self.forwarded).push_back((session, record.to_owned(), refusal.clone()));
+        }
+    }
+
+    pub(crate) fn earlier_refusal(&self, session: SessionId, record: &str) -> Option<&Refusal> {
+        let mut refused = self.forwarded.iter();
+        let (.., refusal) = refused.find(|(own, path, _)| *own == session && path == record)?;
+        Some(refusal)
+    }
+
     /// Records that a check has refused a record of a rule or a trigger.
     pub(crate) fn note_unseen(&mut self, now: Time, refusal: &Refusal) {
         self.unseen = Some(Unseen {

@@ -14,9 +14,11 @@ use dhlrs_rules::CheckedRecord;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, WriteOrigin, WritePurpose};
 
 use crate::config::check::{Check, replaces_below, stored_paths};
+use crate::serving::forward::echo::written_path;
+use crate::serving::forward::order::is_placement;
 use crate::serving::forward::translate::Way;
 use crate::state::State;
-use crate::state::checks::CheckedWriter;
+use crate::state::checks::{CheckedWriter, Checks};
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;
 
@@ -49,7 +51,7 @@ pub(crate) fn order_checked(
         let attempt = rest.as_ref().unwrap_or(intent);
         let (mut ordered, decided) = order(state, attempt)?;
         let failures = Failures::find(
-            &state.checks.list,
+            &state.checks,
             [&before, &state.head.bag],
             intent,
             &ordered.changes,
@@ -89,9 +91,11 @@ pub(crate) fn order_checked(
         });
     };
     // A forward reports its refused changes to both ends, until they have arrived.
-    if intent.origin() == WriteOrigin::Reaction {
-        for refusal in refusals.values() {
+    for (record, refusal) in &refusals {
+        if intent.origin() == WriteOrigin::Reaction {
             state.checks.note_unseen(now, refusal);
+        } else if intent.origin() == WriteOrigin::Forward {
+            (state.checks).note_forwarded(intent.msg_id.session, record, refusal);
         }
     }
     result
@@ -105,7 +109,7 @@ struct Failures {
 
 impl Failures {
     fn find(
-        checks: &[Check],
+        checks: &Checks,
         trees: [&Tree; 2],
         intent: &Intent,
         changes: &[Change],
@@ -115,11 +119,14 @@ impl Failures {
         let is_restore = WritePurpose::of(intent.reason.as_deref()) == WritePurpose::QuietRestore;
         let mut refusals = BTreeMap::new();
         for check in checks
+            .list
             .iter()
             .filter(|check| !(is_restore && check.formula.tests_changes()))
         {
             for (text, path) in check.touched(trees, changes) {
-                if let Err(refusal) = test_record(check, trees, &path, now) {
+                let result = test_record(check, trees, &path, now)
+                    .and_then(|()| refuse_part(checks, trees, intent, &path));
+                if let Err(refusal) = result {
                     refusals.entry(text).or_insert(refusal);
                     if intent.atomic {
                         return Self { refusals };
@@ -213,6 +220,27 @@ impl Failures {
             .take_while(move |text| text.starts_with(&prefix))
             .filter_map(|text| Path::parse(text).ok())
     }
+}
+
+/// Refuses the message of a forward that would create a refused record from a later change alone.
+fn refuse_part(
+    checks: &Checks,
+    [before, after]: [&Tree; 2],
+    intent: &Intent,
+    record: &Path<'_>,
+) -> Result<(), Refusal> {
+    let writes_whole = |GuardedEdit { edit, .. }: &GuardedEdit| {
+        !is_placement(edit) && record.starts_with(&written_path(edit))
+    };
+    if intent.origin() == WriteOrigin::Forward
+        && before.stored_node(record).is_none()
+        && after.stored_node(record).is_some()
+        && let Some(refusal) = checks.earlier_refusal(intent.msg_id.session, record.as_str())
+        && !intent.edits.iter().any(writes_whole)
+    {
+        return Err(refusal.clone());
+    }
+    Ok(())
 }
 
 /// Tests the records at one path that a write has touched.

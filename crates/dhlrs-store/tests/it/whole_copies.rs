@@ -90,6 +90,146 @@ fn the_first_copy_survives_a_crash_at_each_step() {
     }
 }
 
+fn archive() -> Options {
+    Options {
+        mode: ForwardMode::Keep,
+        records: Some("now.*"),
+        ..Options::default()
+    }
+}
+
+/// The text of the gap that the source lists.
+fn gap_text(gateway: &mut Gateway) -> String {
+    gateway.store.problems(gateway.now).remove(0).message
+}
+
+#[test]
+fn an_archive_gets_the_records_that_were_removed_before_a_restart_and_the_first_contact() {
+    // Many changes cause checkpoints, after which only the spool has the first values.
+    for changes in [0, 500] {
+        let records = [
+            ("a", r#"{"x":1}"#),
+            ("b", r#"{"x":2}"#),
+            ("c", r#"{"x":3}"#),
+        ];
+        let mut gateway = beginning_late(archive(), &records);
+        gateway.restart();
+        gateway.edit(set("now.b.paid", 1));
+        gateway.remove("now.b");
+        gateway.remove("now.c");
+        for n in 0..=changes {
+            gateway.edit(set("now.a.n", changes - n));
+            gateway.run_work();
+        }
+        assert!(gateway.log.kept_records() < 400);
+        gateway.restart();
+        gateway.restart();
+        settle(&mut gateway, false);
+        assert_eq!(
+            at_centre(&gateway),
+            ["a: x=1 n=0", "b: x=2 paid=1", "c: x=3"]
+        );
+    }
+}
+
+#[test]
+fn the_first_copy_precedes_the_backlog_after_a_restart_and_a_request_for_repair() {
+    for is_repaired in [false, true] {
+        let mut gateway = beginning_late(Options::default(), &[("a", r#"{"x":1,"y":2}"#)]);
+        require(&mut gateway, "x > 0 and y > 0");
+        gateway.edit(set("now.a.x", 5));
+        gateway.restart();
+        if is_repaired {
+            gateway.ask(BacklogAction::Repair);
+        }
+        settle(&mut gateway, false);
+        assert_eq!(at_centre(&gateway), ["a: x=5 y=2"]);
+        assert_eq!(gateway.store.status().forwards[0].refused, 0);
+    }
+}
+
+#[test]
+fn an_archive_keeps_a_gap_if_a_restart_loses_first_values_that_the_backlog_has_no_room_for() {
+    let labels = Vec::from_iter((0..300).map(|n| format!("r{n}")));
+    let records = Vec::from_iter(labels.iter().map(|label| (&**label, r#"{"x":1}"#)));
+    for restarts in [false, true] {
+        let options = Options {
+            bytes_max: 16 << 10,
+            ..archive()
+        };
+        let mut gateway = beginning_late(options, &records);
+        gateway.remove("now.r7");
+        if restarts {
+            gateway.restart();
+        }
+        settle(&mut gateway, restarts);
+        assert_eq!(
+            gateway.labels_at_centre().len(),
+            300 - usize::from(restarts)
+        );
+    }
+}
+
+#[test]
+fn no_part_of_a_refused_record_arrives() {
+    for knows_refusal in [false, true] {
+        let mut gateway = Gateway::new(Options::default());
+        require(&mut gateway, "x != 200");
+        put(&mut gateway, "a", r#"{"x":1}"#);
+        put(&mut gateway, "b", r#"{"x":200,"y":2}"#);
+        if knows_refusal {
+            settle(&mut gateway, true);
+        }
+        gateway.edit(set("now.b.paid", 1));
+        gateway.remove("now.b.y");
+        gateway.edit(set("now.a.paid", 1));
+        settle(&mut gateway, true);
+        assert_eq!(at_centre(&gateway), ["a: x=1 paid=1"]);
+        gateway.edit(set("now.b.x", 20));
+        settle(&mut gateway, false);
+        assert_eq!(at_centre(&gateway), ["a: x=1 paid=1", "b: x=20 paid=1"]);
+    }
+}
+
+/// A gateway whose first copy has left the centre's `n`.
+fn with_difference(pattern: &'static str) -> Gateway {
+    let options = Options {
+        pattern,
+        ..Options::default()
+    };
+    let mut gateway = beginning_late(options, &[("n", "1"), ("a", r#"{"x":1}"#)]);
+    gateway.centre.set("site.n", 7);
+    settle(&mut gateway, true);
+    gateway
+}
+
+#[test]
+fn a_difference_does_not_hide_lost_refusals() {
+    let mut gateway = with_difference("now.**");
+    require(&mut gateway, "x != 200");
+    for n in 0..257 {
+        put(&mut gateway, &format!("r{n}"), r#"{"x":200}"#);
+    }
+    gateway.restart();
+    settle(&mut gateway, true);
+    let text = gap_text(&mut gateway);
+    assert!(text.contains("are not retried"), "{text}");
+    assert!(text.contains("had other values"), "{text}");
+}
+
+#[test]
+fn a_widened_forward_makes_a_first_copy_beside_an_open_gap() {
+    let mut gateway = with_difference("now.*?");
+    assert_eq!(at_centre(&gateway), ["n:", "a:"]);
+    gateway.options.pattern = "now.**";
+    gateway.restart();
+    gateway.edit(set("now.a.y", 2));
+    gateway.restart();
+    settle(&mut gateway, true);
+    assert_eq!(at_centre(&gateway), ["n:", "a: x=1 y=2"]);
+    assert!(gap_text(&mut gateway).contains("had other values"));
+}
+
 #[test]
 fn a_differing_value_stays_and_opens_a_gap_except_under_exact() {
     for (mode, expected) in [

@@ -213,6 +213,12 @@ impl Comparison {
         self.ahead.clear();
     }
 
+    /// Leaves the due check of a first copy to a later comparison.
+    pub(super) fn postpone_check(&mut self) {
+        self.reads = false;
+        self.stage = Stage::Opening;
+    }
+
     /// Lets the next messages be larger, after a quick answer.
     pub(super) fn widen(&mut self) {
         if self.message_bytes < MESSAGE_BYTES_MAX {
@@ -374,8 +380,7 @@ impl Comparison {
     }
 
     fn end_reading(&mut self, outcome: Outcome) -> Outcome {
-        self.reads = false;
-        self.stage = Stage::Opening;
+        self.postpone_check();
         outcome
     }
 

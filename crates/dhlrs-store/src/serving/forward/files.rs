@@ -11,7 +11,6 @@ use dhlrs_path::Path;
 use dhlrs_wire::{Answer, BlobReply, BlobRequest, Extra, Refusal, RefusalKind, Reply, Request};
 
 use crate::durable::chunk::ForwardPayload;
-use crate::durable::gap::GapCause;
 use crate::port::Output;
 use crate::request::ErrandId;
 use crate::serving::forward::report::is_repairing;
@@ -200,7 +199,7 @@ impl Sending<'_> {
             }
             return;
         }
-        if !running.files.has_skipped && running.outlet.gaps.open != Some(GapCause::Files) {
+        if !running.files.has_skipped && !running.outlet.gaps.leftovers.lacks_files {
             let (name, path) = (running.outlet.name(), &transfer.path);
             running.outlet.warnings.push(format!(
                 "{name}: the file of {path} is not delivered: {refusal}"
@@ -232,13 +231,11 @@ impl Sending<'_> {
             .collect()
     }
 
-    /// Opens the gap for skipped files, also if a comparison has just closed it. Any other open gap covers them.
+    /// Opens the gap for skipped files, also if a comparison has just closed it.
     pub(super) fn keep_file_gap(&mut self) {
         let (files, outlet) = (&mut self.running.files, &mut self.running.outlet);
-        if files.has_skipped && outlet.gaps.open.is_none() {
-            outlet.open_gap(GapCause::Files);
-        }
-        files.has_skipped &= is_repairing(&outlet.gaps) || outlet.gaps.awaits_first_copy();
+        outlet.gaps.leftovers.lacks_files |= files.has_skipped;
+        files.has_skipped &= is_repairing(&outlet.gaps);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The state of one forward: its backlog, its window, and its progress in the session with the target.
 
-use dhlrs_bag::{Changes, Snapshot, SubscriberId};
+use dhlrs_bag::{Changes, GuardedEdit, Snapshot, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
@@ -24,8 +24,9 @@ use crate::serving::forward::repair::Mending;
 use crate::serving::forward::spelling::Spelling;
 use crate::serving::forward::translate::{Translation, messages};
 use crate::serving::forward::window::{Flight, Message, Window};
-use crate::serving::forward::{CURSOR_MS, cause, echo, named};
+use crate::serving::forward::{CURSOR_MS, cause, echo, named, present};
 use crate::state::State;
+use crate::state::head::Head;
 
 const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
@@ -130,6 +131,7 @@ impl Running {
     /// revision or warned about it.
     pub(super) fn take(
         &mut self,
+        head: &Head,
         changes: &Changes,
         before: &Snapshot,
         after: &Snapshot,
@@ -150,6 +152,9 @@ impl Running {
         if messages.is_empty() {
             return;
         }
+        if let Some(present) = self.present_before(head, meta.revision, before) {
+            messages.insert(0, present);
+        }
         let (wall_ms, counter) = meta.stamp.unwrap_or_default();
         let payload = ForwardPayload {
             stamp: Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO),
@@ -159,6 +164,27 @@ impl Running {
         };
         let entry = Entry::new(meta.revision, wall_ms, &payload);
         self.outlet.backlog.push(meta.revision, entry);
+    }
+
+    /// Returns the values of a pending first copy, if a revision is the first change after them.
+    fn present_before(
+        &self,
+        head: &Head,
+        revision: u64,
+        before: &Snapshot,
+    ) -> Option<Vec<GuardedEdit>> {
+        let backlog = &self.outlet.backlog;
+        // A first copy begins with a spelling, so most changes need not decode the gaps.
+        if backlog.last() > self.spelling.revision()? {
+            return None;
+        }
+        let copied = self.outlet.gaps_in(head).first_copy?;
+        if !(backlog.last()..revision).contains(&copied) {
+            return None;
+        }
+        // The values must neither fill the backlog, nor cause the warning about its size.
+        let bytes_max = backlog.bytes_max() / 4;
+        present::message(&self.translation.forward.pattern, before, bytes_max)
     }
 
     /// Returns the last revision that produces messages, including the `untold` changes that are not in the backlog
@@ -199,7 +225,7 @@ impl Running {
                 }
                 rest => return rest,
             };
-            let payload = entry.decode::<ForwardPayload>().unwrap_or_else(|error| {
+            let mut payload = entry.decode::<ForwardPayload>().unwrap_or_else(|error| {
                 let Outlet {
                     pattern, target, ..
                 } = &self.outlet;
@@ -210,6 +236,7 @@ impl Running {
                 self.outlet.warnings.push(warning);
                 None
             });
+            payload.as_mut().and_then(present::take);
             let Some(mut payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
                 return Next::Hole(entry.revision);
             };

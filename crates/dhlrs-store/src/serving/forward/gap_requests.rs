@@ -69,7 +69,7 @@ impl Sending<'_> {
             gaps.goal = Some(Goal::Requested);
         } else {
             gaps.goal.take_if(|goal| *goal != Goal::Check);
-            gaps.open = None;
+            gaps.close();
             gaps.foreign.keep();
             self.running.outlet.refusals.clear();
         }

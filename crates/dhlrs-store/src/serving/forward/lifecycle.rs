@@ -75,11 +75,11 @@ impl Forwarding<'_> {
                 && running.outlet.mode != ForwardMode::Exact
                 && !running.outlet.starts_now
                 && present.any(|path| !path.is_root());
-            match (has_run, copies) {
-                (true, true) => running.outlet.open_gap(GapCause::Resumed),
-                (true, false) => running.outlet.open_gap(GapCause::Interrupted),
-                (false, true) => running.outlet.open_gap(GapCause::EarlierValues),
-                (false, false) => {}
+            if has_run {
+                running.outlet.open_gap(GapCause::Interrupted);
+            }
+            if copies {
+                running.outlet.begin_first_copy(&self.state.head);
             }
             running.outlet.log_gaps(self.state);
         }

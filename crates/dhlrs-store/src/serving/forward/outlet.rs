@@ -22,6 +22,10 @@ use crate::state::State;
 use crate::state::head::Head;
 
 pub(super) const FOREIGN: &str = "the target has bag nodes that the source lacks; they come from an earlier source or another writer, or their removal was lost";
+pub(super) const FIRST_COPY: &str = "the first copy of the source's values is not complete";
+pub(super) const DIFFERS: &str =
+    "the target had other values when this forward began, and keeps them";
+pub(super) const FILES: &str = "the target may lack attached files";
 
 #[derive(Debug)]
 pub(crate) struct Outlet {
@@ -170,7 +174,7 @@ impl Outlet {
         }
     }
 
-    /// Opens a gap for the refused changes that cannot be retried. An open gap covers them, and a first copy finds them.
+    /// Opens a gap for the refused changes that cannot be retried. Any other cause covers them.
     pub(super) fn note_lost_refusals(&mut self) {
         if std::mem::take(&mut self.refusals.has_lost) && self.gaps.open.is_none() {
             self.open_gap(GapCause::Refused);
@@ -211,15 +215,16 @@ impl Outlet {
         // A restored source that is empty must not clear a restored target.
         let cause = match (self.gaps.open, cause) {
             (Some(source @ GapCause::RestoredSource), GapCause::RestoredTarget) => source,
-            // The first copy would close the earlier gap too.
+            // A repair may depend on the earlier cause.
             (Some(earlier), GapCause::EarlierValues) => earlier,
             _ => cause,
         };
-        // A retry could put older values in place of the target's.
+        // A retry or a first copy could bring older values to the target.
         if cause == GapCause::RestoredSource {
             self.refusals.clear();
+            self.gaps.first_copy = None;
         }
-        if self.gaps.open.replace(cause) != Some(cause) && cause != GapCause::EarlierValues {
+        if self.gaps.open.replace(cause) != Some(cause) {
             self.warnings
                 .push(format!("{}: {}", self.name(), describe(cause)));
         }
@@ -235,16 +240,37 @@ impl Outlet {
         }
     }
 
+    /// Schedules a first copy of the values of head's revision. Later changes wait for it.
+    pub(super) fn begin_first_copy(&mut self, head: &Head) {
+        let has_backlog = (self.logged_revision(head)).is_some_and(|at| at < self.backlog.last());
+        if self.gaps.first_copy.replace(head.revision).is_some() && has_backlog {
+            self.note_late_copy();
+        }
+        self.plan_repair();
+    }
+
+    /// Records that changes precede the first copy. If they remove a record, an archive never gets it whole.
+    pub(super) fn note_late_copy(&mut self) {
+        if self.mode == ForwardMode::Keep && !self.starts_now {
+            self.open_gap(GapCause::EarlierValues);
+        }
+    }
+
+    /// Returns the revision of a pending first copy, unless the repair of an exact forward takes its place.
+    pub(super) fn due_first_copy(&self) -> Option<u64> {
+        let is_replaced =
+            self.mode == ForwardMode::Exact && !matches!(self.gaps.goal, None | Some(Goal::Check));
+        self.gaps.first_copy.filter(|_| !is_replaced)
+    }
+
     /// Schedules the repair of an open gap for a forward in `Exact` mode, unless the repair needs an admin.
     pub(super) fn plan_repair(&mut self) {
-        if self.mode == ForwardMode::Exact
-            && self.gaps.foreign == Foreign::Absent
-            && self
-                .gaps
-                .open
-                .is_some_and(|cause| !matches!(cause, GapCause::Refused | GapCause::Files))
-        {
-            self.gaps.goal.get_or_insert(Goal::Automatic);
+        let gaps = &mut self.gaps;
+        let is_needed = gaps.open.is_some_and(|cause| cause != GapCause::Refused)
+            || gaps.awaits_first_copy()
+            || gaps.leftovers.differs;
+        if self.mode == ForwardMode::Exact && gaps.foreign == Foreign::Absent && is_needed {
+            gaps.goal.get_or_insert(Goal::Automatic);
         }
     }
 
@@ -300,12 +326,12 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
         GapCause::RestoredSource => {
             "the source was restored, and the target may have later changes"
         }
-        GapCause::Files => "records have arrived without their attached files",
-        GapCause::Interrupted | GapCause::Resumed => {
+        GapCause::Interrupted => {
             "the source has run without this forward, which has started afresh"
         }
-        GapCause::EarlierValues => "the first copy of the source's values is not complete",
-        GapCause::Differs => "the target had other values when this forward began, and keeps them",
+        GapCause::EarlierValues => {
+            "the target may lack records that the source has removed before their first copy"
+        }
         GapCause::Refused => "the target has refused changes that are not retried",
     }
 }

@@ -100,6 +100,42 @@ impl Refusals {
         }
     }
 
+    /// Removes the edits that write a part of a refused path, so that the retry sends them. An edit that replaces the path
+    /// stays, with the new content. Returns whether an edit was removed.
+    pub(super) fn take_over(&mut self, edits: &mut Vec<GuardedEdit>) -> bool {
+        let count = edits.len();
+        let mut replaced: Option<Path<'static>> = None;
+        edits.retain(|guarded| {
+            let path = written_path(&guarded.edit);
+            let resend = resend(guarded);
+            if resend == Resend::Order || replaced.as_ref().is_some_and(|top| path.starts_with(top))
+            {
+                return true;
+            }
+            let replaces = matches!(
+                guarded.edit,
+                Edit::Remove { .. }
+                    | Edit::Clear { .. }
+                    | Edit::Set {
+                        content: Some(_),
+                        ..
+                    }
+            );
+            let is_part = self.paths.iter().any(|(top, own)| {
+                *own != Resend::Order
+                    && path.starts_with(top)
+                    && (!replaces || top.depth() < path.depth())
+            });
+            if is_part {
+                self.insert(path.into_owned(), resend, &self.reason.clone());
+            } else if replaces {
+                replaced = Some(path.into_owned());
+            }
+            !is_part
+        });
+        edits.len() < count
+    }
+
     /// Adds the bags in which a message places a child beside a refused one. The target may have ignored that placement.
     pub(super) fn add_disordered(&mut self, edits: &[GuardedEdit]) {
         if self.paths.is_empty() {

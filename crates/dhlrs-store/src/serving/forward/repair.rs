@@ -7,13 +7,14 @@ use crate::durable::cursor::ForwardCursor;
 use crate::durable::gap::{Foreign, GapCause, Goal};
 use crate::port::Output;
 use crate::request::ErrandId;
-use crate::serving::forward::Errand;
+use crate::serving::forward::backlog::Next;
 use crate::serving::forward::comparison::{Comparison, Outcome, Task};
 use crate::serving::forward::content::is_empty;
-use crate::serving::forward::outlet::describe;
+use crate::serving::forward::outlet::DIFFERS;
 use crate::serving::forward::probe::PROBE_MS;
 use crate::serving::forward::sender::Sending;
 use crate::serving::forward::window::QUICK_MS_MAX;
+use crate::serving::forward::{Errand, present};
 
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
@@ -56,13 +57,12 @@ pub(super) struct Mending {
 }
 
 impl Mending {
-    /// Returns the revision after which messages wait for the comparison.
-    pub(super) fn holds_after(&self) -> u64 {
-        let holding = self
-            .comparison
-            .as_ref()
-            .filter(|comparison| comparison.holds_messages());
-        holding.map_or(u64::MAX, |comparison| comparison.revision)
+    /// Returns the revision after which messages wait for the comparison, or for a first copy that has not begun.
+    pub(super) fn holds_after(&self, first_copy: Option<u64>) -> u64 {
+        match &self.comparison {
+            Some(comparison) if comparison.holds_messages() => comparison.revision,
+            _ => first_copy.unwrap_or(u64::MAX),
+        }
     }
 
     /// Cancels the comparison. If its goal is still set, the comparison restarts with a newer tree.
@@ -144,7 +144,9 @@ impl Sending<'_> {
         let task = match outlet.gaps.goal {
             _ if !may_begin => return,
             None if outlet.held_after.is_some() => return,
-            None | Some(Goal::Check) if outlet.gaps.awaits_first_copy() => Task::Fill,
+            _ if let Some(copied) = outlet.due_first_copy() => {
+                return self.plan_first_copy(cursor, copied);
+            }
             None | Some(Goal::Check) if is_retry_due => Task::Retry,
             None => return,
             Some(Goal::Check) => Task::Check,
@@ -178,6 +180,37 @@ impl Sending<'_> {
         ));
     }
 
+    /// Plans the first copy of the values of revision `copied`, once the target has the earlier changes.
+    fn plan_first_copy(&mut self, cursor: &ForwardCursor, copied: u64) {
+        let (running, published) = (&mut *self.running, &self.state.published);
+        if self.setting.is_incomplete.is_none() {
+            running.mending.rests_until_ms = Some(self.now.monotonic_ms);
+            return;
+        }
+        let newest = (published.tree.clone(), published.revision);
+        let (tree, revision) = match running.outlet.backlog.next_after(cursor.revision) {
+            Next::End if published.revision >= copied => newest,
+            Next::Entry(entry) if entry.revision > copied => {
+                if let Some(tree) = present::tree_before(&entry) {
+                    (tree, entry.revision - 1)
+                } else {
+                    running.outlet.note_late_copy();
+                    newest
+                }
+            }
+            _ => return,
+        };
+        let (forward, outlet) = (&running.forward, &running.outlet);
+        let translation = running.translation.clone();
+        let mut comparison =
+            Comparison::new(Task::Fill, forward, translation, outlet, tree, revision);
+        // The check would take the data that this store has yet to receive for that of an earlier source.
+        if self.setting.is_incomplete == Some(true) {
+            comparison.postpone_check();
+        }
+        running.mending.comparison = Some(comparison);
+    }
+
     /// Checks whether the store's incarnation or the forward's mode has changed since the forward last ran.
     fn note_source(&mut self) {
         let outlet = &mut self.running.outlet;
@@ -199,7 +232,7 @@ impl Sending<'_> {
             };
         }
         if outlet.starts_now {
-            (outlet.gaps.open).take_if(|cause| *cause == GapCause::EarlierValues);
+            outlet.gaps.first_copy = None;
         }
         if outlet.mode == ForwardMode::Keep {
             outlet.gaps.goal.take_if(|goal| *goal == Goal::Check);
@@ -338,7 +371,7 @@ impl Sending<'_> {
         }
         let outlet = &mut self.running.outlet;
         if outlet.gaps.goal.take() != Some(Goal::Check) && task == Task::Check {
-            outlet.gaps.open = None;
+            outlet.gaps.close();
         }
         outlet.gaps.foreign = Foreign::Absent;
         outlet.report_foreign(foreign);
@@ -360,13 +393,12 @@ impl Sending<'_> {
         mending.timeouts = 0;
         let is_refused_again = !comparison.refusals.paths.is_empty();
         let gaps = &mut outlet.gaps;
-        match (comparison.task, gaps.open) {
-            (Task::Fill, Some(GapCause::EarlierValues)) => gaps.open = None,
-            (Task::Fill, Some(GapCause::Resumed)) => gaps.open = Some(GapCause::Interrupted),
-            (Task::Check | Task::Fill | Task::Retry, _) => {}
-            (Task::SendValues | Task::MakeEqual, _) => {
+        match comparison.task {
+            Task::Fill => gaps.first_copy = None,
+            Task::Check | Task::Retry => {}
+            Task::SendValues | Task::MakeEqual => {
                 gaps.goal = None;
-                gaps.open = None;
+                gaps.close();
                 if comparison.task == Task::MakeEqual || gaps.foreign != Foreign::Kept {
                     gaps.foreign = Foreign::Absent;
                     gaps.goal = comparison.is_blind.then_some(Goal::Check);
@@ -374,9 +406,8 @@ impl Sending<'_> {
             }
         }
         if let Some(difference) = comparison.difference {
-            gaps.open.get_or_insert(GapCause::Differs);
-            let cause = describe(GapCause::Differs);
-            let warning = format!("{}: {cause}: {difference}", outlet.name());
+            gaps.leftovers.differs = true;
+            let warning = format!("{}: {DIFFERS}: {difference}", outlet.name());
             self.out.push(Output::Warning(warning));
         }
         if outlet.gaps.foreign == Foreign::Absent {

@@ -5,10 +5,10 @@ use dhlrs_wire::{BacklogReport, ForwardStatus, PartPhase, Problem, ProblemKind, 
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::chunk::Amount;
-use crate::durable::gap::{Foreign, Gaps, Goal};
+use crate::durable::gap::{Foreign, Gaps, Goal, Leftovers};
 use crate::serving::forward::forward_state::Running;
 use crate::serving::forward::lifecycle::UNSAVED_OUTLET;
-use crate::serving::forward::outlet::{FOREIGN, Outlet, describe};
+use crate::serving::forward::outlet::{DIFFERS, FILES, FIRST_COPY, FOREIGN, Outlet, describe};
 use crate::serving::forward::refusals::Refusals;
 use crate::serving::forward::spooling::failure_text;
 use crate::serving::forward::{Duty, Forwards, reported_gaps};
@@ -131,6 +131,8 @@ impl Forwards {
         let repair = format!("`dhlrs forward repair //{store}`");
         let dismiss = format!("`dhlrs forward dismiss //{store}`");
         let is_exact = outlet.mode == ForwardMode::Exact;
+        let lacks_values = gaps.open.is_some() || gaps.leftovers.differs;
+        let is_whole = gaps.open.is_none() && gaps.leftovers == Leftovers::default();
         let remedy = if kind == ProblemKind::TopicGap && gaps.foreign != Foreign::Absent {
             format!(
                 "{repair} removes the keys that this store lacks from the topic, and {dismiss} keeps them"
@@ -141,16 +143,20 @@ impl Forwards {
             "The present values are sent as soon as the target answers".to_owned()
         } else if is_repairing(&gaps) {
             "No action is needed: a repair will run once the queued changes are sent".to_owned()
-        } else if gaps.open.is_none() && gaps.foreign != Foreign::Reported {
+        } else if is_whole && gaps.foreign != Foreign::Reported {
             format!("Correct the data or the target, or give the changes up with {dismiss}")
         } else if is_exact {
             format!(
                 "{repair} makes the target match this store, and removes all other data there; {dismiss} leaves the target unchanged"
             )
-        } else if gaps.open.is_none() {
+        } else if is_whole {
             format!("The option `exact` removes those bag nodes, and {dismiss} keeps them")
-        } else {
+        } else if lacks_values {
             format!("{repair} sends the current values, and {dismiss} accepts the gap")
+        } else {
+            format!(
+                "{repair} sends the current values with their files, and {dismiss} accepts the gap"
+            )
         };
         Some(Problem::new(
             kind,
@@ -200,6 +206,9 @@ pub(super) fn gap_cause(gaps: &Gaps, refusals: &Refusals) -> Option<String> {
         gaps.open.map(describe),
         (gaps.foreign == Foreign::Reported).then_some(FOREIGN),
         refused.as_deref(),
+        gaps.awaits_first_copy().then_some(FIRST_COPY),
+        gaps.leftovers.differs.then_some(DIFFERS),
+        gaps.leftovers.lacks_files.then_some(FILES),
     ];
     let causes = Vec::from_iter(causes.into_iter().flatten());
     (!causes.is_empty()).then(|| causes.join(". Also, "))

@@ -89,10 +89,11 @@ impl Sending<'_> {
             self.keep_within_bound()?;
             let cursor = self.cursor()?;
             self.plan_mending(&cursor);
+            let first_copy = self.running.outlet.due_first_copy();
             let upto = self
                 .running
                 .mending
-                .holds_after()
+                .holds_after(first_copy.filter(|_| self.setting.reports_gaps))
                 .min(self.state.synced_revision());
             match self.running.fill(&cursor, upto, self.setting.is_mirror) {
                 Next::Hole(upto) if self.running.window.flights.is_empty() => {
@@ -120,6 +121,7 @@ impl Sending<'_> {
         if self.state.tickets.synced() < self.running.session_from_ticket {
             return;
         }
+        self.leave_to_retry();
         let upto = self.running.inherited_upto.unwrap_or(u64::MAX);
         let window = &mut self.running.window;
         let shares = window.shares_requests();
@@ -142,6 +144,21 @@ impl Sending<'_> {
                 },
                 request,
             );
+        }
+    }
+
+    /// Removes the changes within refused paths from the waiting messages. The target could accept them as parts of a record.
+    fn leave_to_retry(&mut self) {
+        let running = &mut *self.running;
+        if running.outlet.refusals.paths.is_empty() {
+            return;
+        }
+        let flights = running.window.flights.iter_mut();
+        for flight in flights.filter(|flight| !flight.under_way && !flight.answered) {
+            if running.outlet.refusals.take_over(&mut flight.message.edits) {
+                flight.is_emptied = flight.message.edits.is_empty();
+                running.mending.hasten_retry(self.now.monotonic_ms);
+            }
         }
     }
 

@@ -54,6 +54,11 @@ impl Spelling {
         }
     }
 
+    /// Returns the last revision before the logged spelling.
+    pub(super) fn revision(&self) -> Option<u64> {
+        Some(self.logged.as_ref()?.revision)
+    }
+
     /// Whether the given pattern meant fewer bag nodes in 0.1.
     fn has_widened(&self) -> bool {
         !self.given.pattern.includes(&self.given.covered())
@@ -132,12 +137,9 @@ impl Forwarding<'_> {
                 differs: false,
             };
             running.follow_record(Some(&cursor));
-            if has_begun && running.outlet.gaps.open.is_none() {
-                if !sent.includes(&running.forward.pattern) {
-                    running.outlet.open_gap(GapCause::EarlierValues);
-                } else if logged.is_none() && running.has_files(&head.bag.snapshot()) {
-                    running.outlet.open_gap(GapCause::Files);
-                }
+            if has_begun {
+                running.catch_up_with_spelling(head, &sent, logged.is_none());
+                running.outlet.log_gaps(self.state);
             }
             self.state.log_and_replay(Record::Topic {
                 publication: id,
@@ -177,6 +179,24 @@ impl Forwarding<'_> {
 }
 
 impl Running {
+    /// Deals with the data that the target has not got under the pattern `sent`, or from 0.1.
+    fn catch_up_with_spelling(&mut self, head: &Head, sent: &Pattern, is_upgraded: bool) {
+        let gaps = &mut self.outlet.gaps;
+        // In 0.1, this gap stood for all values from before the forward.
+        let is_earlier = |cause: &mut GapCause| is_upgraded && *cause == GapCause::EarlierValues;
+        let lacks_earlier = gaps.open.take_if(is_earlier).is_some();
+        if lacks_earlier {
+            gaps.first_copy = Some(0);
+        }
+        if lacks_earlier || !sent.includes(&self.forward.pattern) {
+            self.outlet.begin_first_copy(head);
+        }
+        // A first copy sends no file of a bag node that the target has.
+        if is_upgraded && self.has_files(&head.bag.snapshot()) {
+            self.outlet.gaps.leftovers.lacks_files = true;
+        }
+    }
+
     /// Takes the ids of another spelling, with an empty backlog.
     fn continue_as(&mut self, pattern: Pattern, replica: Option<StoreId>) {
         let former = self.spelling.given.with_pattern(pattern);
