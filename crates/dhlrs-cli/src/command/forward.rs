@@ -28,6 +28,6 @@ pub struct ForwardArgs {
 pub enum ForwardAction {
     /// Sends the current values again, and waits for the target to receive them
     Repair,
-    /// Accepts a gap, or the moved records of an archive, and sends nothing
+    /// Accepts the moved records of an archive, or else a gap, and sends nothing
     Dismiss,
 }

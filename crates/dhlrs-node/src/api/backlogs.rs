@@ -31,9 +31,9 @@ impl StoreHandle {
         BacklogsBuilder::new(self, BacklogAction::Repair)
     }
 
-    /// Dismisses the gaps of the store's forwards and publications, without resending anything, and the records that an
-    /// archive has moved. With [`to`](BacklogsBuilder::to), a target also drops that source from its
-    /// [`sources`](Self::sources) until its next contact. A remote caller needs admin rights.
+    /// Dismisses the records that an archive has moved. If there are none, dismisses the gaps of the store's forwards and
+    /// publications, without resending anything. With [`to`](BacklogsBuilder::to), a target then also drops that source from
+    /// its [`sources`](Self::sources) until its next contact. A remote caller needs admin rights.
     pub fn dismiss_gaps(&self) -> BacklogsBuilder {
         BacklogsBuilder::new(self, BacklogAction::Dismiss)
     }

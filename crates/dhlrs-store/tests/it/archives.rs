@@ -275,6 +275,22 @@ fn a_change_of_a_field_moves_a_record_that_the_source_has_not_claimed() {
 }
 
 #[test]
+fn a_change_by_a_restored_source_moves_the_newer_record() {
+    let mut gateway = with_days(
+        Options::default(),
+        &json!({"mon": {"high": -9, "low": -30}}),
+    );
+    let backup = gateway.log.clone();
+    write(&mut gateway, "now.days.mon.high", &json!(-4));
+    gateway.log = backup;
+    gateway.options.is_restored = true;
+    gateway.restart();
+    write(&mut gateway, "now.days.mon.high", &json!(-8));
+    let expected = json!({"mon": {"high": -8, "low": -30}, "mon-2": {"high": -4, "low": -30}});
+    assert_eq!(archive(&gateway), expected);
+}
+
+#[test]
 fn a_source_keeps_its_claim_to_an_equal_record_through_restarts() {
     let mut gateway = beginning_late(keeping(), &json!({"mon": {"high": -4}}));
     gateway.catch_up();
