@@ -1,10 +1,10 @@
 //! Forwards deliver attached files, and mirrors fetch them.
 
-use dhlrs_bag::Edit;
+use dhlrs_bag::{Branch, Edit, Label, Row};
 use dhlrs_clock::Time;
 use dhlrs_engine::{AccessList, Input};
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};
-use dhlrs_store::{Forward, Mirroring};
+use dhlrs_store::{BACKLOG_BYTES_MAX, Forward, ForwardMode, Mirroring, OutletOptions};
 use dhlrs_wire::access::KeyLine;
 use dhlrs_wire::{BacklogAction, BlobRequest, ProblemKind, RefusalKind, Request};
 
@@ -40,6 +40,27 @@ impl Sites {
             archive,
             wire,
         }
+    }
+
+    /// Restarts the shop with the options of a node, which repairs gaps.
+    fn enable_repairs(&mut self) {
+        self.cluster.crash(self.shop, Loss::Process);
+        self.cluster.restart(self.shop);
+        let engine = self.cluster.engine_mut(self.shop).unwrap();
+        let store = engine.store_mut(&"s".parse().unwrap()).unwrap();
+        store.configure_outlets(OutletOptions {
+            backlog_bytes_max: BACKLOG_BYTES_MAX,
+            modes: vec![ForwardMode::Plain],
+            records: vec![None],
+            starting_now: Vec::new(),
+            paused: 0,
+            spares_unknown: false,
+            topics: Vec::new(),
+            spool: None,
+            spooled: Vec::new(),
+            room_bytes: None,
+        });
+        self.cluster.run_for(10_000);
     }
 
     fn attach(&mut self, label: &str, bytes: &[u8]) {
@@ -384,6 +405,7 @@ fn a_key_with_a_scope_cannot_name_a_file_that_is_not_pruned_yet_or_not_uploaded_
 #[test]
 fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_brings_the_file() {
     let mut sites = Sites::new(0);
+    sites.enable_repairs();
     sites.limit_shop("write s/in");
     let (shop, archive) = (sites.shop, sites.archive);
     sites.cluster.attach(archive, "s", "other_site", b"logo");
@@ -394,11 +416,10 @@ fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_br
     let logo = sites.cluster.put_file(shop, "other", b"logo");
     let kept = sites.cluster.put_file(shop, "other", b"kept");
     let own = sites.cluster.put_file(shop, "s", b"own");
-    let mut edits = vec![set("out.bag.field", 1), set("out.neighbour", 7)];
+    let mut edits = vec![set("out.neighbour", 7)];
     let files = [
         ("new", &logo),
         ("replaced", &logo),
-        ("bag", &logo),
         ("kept", &kept),
         ("own", &own),
     ];
@@ -436,7 +457,7 @@ fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_br
         sites.cluster.run_for(30_000);
     };
     for _ in 0..2 {
-        for label in ["new", "replaced", "bag"] {
+        for label in ["new", "replaced"] {
             let tree = sites.cluster.published(archive, "s").unwrap();
             let node = tree
                 .stored_node(&format!("in.{label}").parse().unwrap())
@@ -453,10 +474,37 @@ fn a_record_of_a_key_with_a_scope_arrives_without_a_skipped_file_and_a_repair_br
         sites.cluster.put_file(shop, "s", bytes);
     }
     repair(&mut sites);
-    for label in ["new", "replaced", "bag"] {
+    assert!(!sites.has_gap());
+    for label in ["new", "replaced"] {
         assert_eq!(sites.archived(label).unwrap(), b"logo");
     }
-    assert!(!sites.has_gap());
+}
+
+#[test]
+fn a_bag_of_a_key_with_a_scope_arrives_without_a_skipped_file() {
+    let mut sites = Sites::new(0);
+    sites.limit_shop("write s/in");
+    let row = Row {
+        attributes: sites.cluster.put_file(sites.shop, "other", b"lost"),
+        ..Row::bag(0, Label::new("bag").unwrap())
+    };
+    let branch = Branch::from_rows([row, Row::value(1, Label::new("field").unwrap(), 7)]).unwrap();
+    let path = "out".parse().unwrap();
+    sites.cluster.write(
+        sites.shop,
+        "shop/p/s",
+        vec![Edit::Merge { path, branch }.into()],
+        5_000,
+    );
+    sites.drain();
+    let tree = sites.cluster.published(sites.archive, "s").unwrap();
+    let bag = tree.stored_node(&"in.bag".parse().unwrap()).unwrap();
+    assert_eq!(bag.attribute("blob"), None);
+    assert_eq!(
+        shown(&sites.cluster, sites.archive, "s", "in.bag.field"),
+        Some(7)
+    );
+    assert!(sites.has_gap());
 }
 
 #[test]
