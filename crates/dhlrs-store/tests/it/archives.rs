@@ -236,11 +236,16 @@ fn deliver_until(gateway: &mut Gateway, at: &str) {
 
 #[test]
 fn the_first_copy_of_a_source_with_a_past_moves_a_differing_record() {
-    let mut gateway = beginning_late(Options::default(), &json!({"mon": {"high": -19}}));
-    // The target answers a write before it knows the source, as under 0.1.
-    gateway.edit(set("now.count", 1));
-    gateway.restart();
-    deliver_until(&mut gateway, "site.count");
+    // The target answers a write before it knows the source, and the first copy follows, as after an upgrade from 0.1.
+    let mut gateway = Gateway::new(Options {
+        pattern: "now.*?",
+        ..Options::default()
+    });
+    gateway.centre.set("site.days.mon.high", -4);
+    write(&mut gateway, "now.days.mon.high", &json!(-19));
+    write(&mut gateway, "now.count", &json!(1));
+    assert_eq!(gateway.arrived, [1]);
+    assert_eq!(archive(&gateway), json!({"mon": {"high": -4}}));
     gateway.options = keeping();
     gateway.restart();
     assert_eq!(lists_moves(&mut gateway), [true; 2]);
