@@ -1,5 +1,6 @@
 //! A list or a record never mixes with its namesake at the target, and a repair reports the data that it leaves there.
 
+use dhlrs_bag::{Edit, marks};
 use dhlrs_store::{Check, ForwardMode, Recorded, content_from_json};
 use dhlrs_wire::{BacklogAction, RefusalKind, Request};
 use serde_json::{Value as Json, json};
@@ -24,6 +25,22 @@ fn with_orders(pattern: &'static str, orders: &Json) -> Gateway {
 fn write(gateway: &mut Gateway, at: &str, json: &Json) {
     let content = content_from_json(json.to_string().as_bytes()).unwrap();
     gateway.edit(set(at, content));
+}
+
+/// Returns an array with one object for each name.
+fn items(names: &[&str]) -> Json {
+    names.iter().map(|name| json!({ "sku": name })).collect()
+}
+
+fn write_list(gateway: &mut Gateway, at: &str, names: &[&str]) {
+    let edit = Edit::Set {
+        path: path(at),
+        content: Some(content_from_json(items(names).to_string().as_bytes()).unwrap()),
+        attributes: Some(marks::attribute(marks::SHAPE, "list")),
+        position: None,
+        overwrite: false,
+    };
+    gateway.edit(edit.into());
 }
 
 fn at_centre(gateway: &Gateway) -> Json {
@@ -65,9 +82,10 @@ fn replace_source(gateway: &mut Gateway) {
 fn a_repair_makes_a_list_equal_even_if_it_cannot_read_the_target() {
     for pattern in [RECORDS, TREE] {
         for refusal in [None, Some(RefusalKind::Denied), Some(RefusalKind::Timeout)] {
-            let old = json!({"o1": {"lines": [{"sku": "a", "n": 2}, {"sku": "b"}], "tags": [1]}});
+            let old =
+                json!({"o1": {"lines": [{"sku": "a", "n": 2}, {"sku": "b"}], "tags": [{"n": 1}]}});
             let mut gateway = with_orders(pattern, &old);
-            write(&mut gateway, "now.o1.lines", &json!([{"sku": "z"}]));
+            write_list(&mut gateway, "now.o1.lines", &["z"]);
             write(&mut gateway, "now.o1.tags", &json!([]));
             lose_waiting_changes(&mut gateway);
             gateway.ask(BacklogAction::Repair);
@@ -105,13 +123,13 @@ fn a_repair_makes_each_record_equal_and_does_not_rewrite_an_equal_one() {
 #[test]
 fn a_new_record_or_list_replaces_its_namesake_and_leaves_the_siblings() {
     for (pattern, o1) in [
-        (RECORDS, json!({"lines": ["z"]})),
-        (TREE, json!({"lines": ["z"], "paid": true})),
+        (RECORDS, json!({"lines": items(&["z"])})),
+        (TREE, json!({"lines": items(&["z"]), "paid": true})),
     ] {
-        let old = json!({"o1": {"lines": ["a", "b"], "paid": true}, "o2": {"total": 2}});
+        let old = json!({"o1": {"lines": items(&["a", "b"]), "paid": true}, "o2": {"total": 2}});
         let mut gateway = with_orders(pattern, &old);
         replace_source(&mut gateway);
-        write(&mut gateway, "now.o1", &json!({"lines": ["z"]}));
+        write_list(&mut gateway, "now.o1.lines", &["z"]);
         assert!(has_gap(&mut gateway));
         let expected = json!({"o1": o1, "o2": {"total": 2}});
         assert_eq!(at_centre(&gateway), expected, "{pattern}");
@@ -120,31 +138,25 @@ fn a_new_record_or_list_replaces_its_namesake_and_leaves_the_siblings() {
 
 #[test]
 fn only_a_repair_replaces_a_list_at_the_target_path_itself() {
-    let mut gateway = with_orders(TREE, &json!(["a", "b"]));
+    let mut gateway = with_orders(TREE, &items(&["a", "b"]));
     replace_source(&mut gateway);
-    write(&mut gateway, "now", &json!(["z"]));
+    write_list(&mut gateway, "now", &["z"]);
     assert!(has_gap(&mut gateway));
-    assert!(
-        at_centre(&gateway)
-            .as_array()
-            .unwrap()
-            .contains(&json!("b"))
-    );
+    assert_eq!(at_centre(&gateway), items(&["z", "b"]));
     gateway.ask(BacklogAction::Repair);
     assert!(!has_gap(&mut gateway));
-    assert_eq!(at_centre(&gateway), json!(["z"]));
+    assert_eq!(at_centre(&gateway), items(&["z"]));
 }
 
 #[test]
 fn a_waiting_list_removes_nothing_once_the_forward_is_an_archive() {
-    let mut gateway = with_orders(TREE, &json!({"log": ["a", "b"]}));
+    let mut gateway = with_orders(TREE, &json!({"log": items(&["a", "b"])}));
     replace_source(&mut gateway);
-    write(&mut gateway, "now.log", &json!(["z"]));
+    write_list(&mut gateway, "now.log", &["z"]);
     gateway.options.mode = ForwardMode::Keep;
     gateway.restart();
     gateway.catch_up();
-    let log = at_centre(&gateway)["log"].take();
-    assert!(log.as_array().unwrap().contains(&json!("b")), "{log}");
+    assert_eq!(at_centre(&gateway)["log"], items(&["z", "b"]));
 }
 
 #[test]
