@@ -3,7 +3,7 @@
 //!
 //! Like [`Gaps`](crate::durable::gap::Gaps), each gap is logged as the cursor of a topic that does not exist.
 
-use dhlrs_path::{StoreAddress, StoreName};
+use dhlrs_path::{Path, StoreAddress, StoreName};
 use dhlrs_wire::{
     BacklogAction, BacklogReport, GapNotice, Incarnation, Problem, ProblemKind, Refusal,
     RefusalKind,
@@ -69,11 +69,7 @@ pub(crate) fn take_notice(
     own: &StoreAddress,
     notice: &GapNotice,
 ) -> Result<Option<BacklogAction>, Refusal> {
-    let mut id = named(
-        "dhlrs incoming gap 1",
-        format!("{}\n{}", notice.source, notice.path),
-    );
-    id[..TAG.len()].copy_from_slice(&TAG);
+    let id = gap_id(&notice.source, &notice.path);
     // A gap that cannot be decoded has had its warning, and this notice replaces it.
     let stored = state.head.topics.get(&id);
     let known: Option<IncomingGap> = stored.and_then(|cursor| from_cursor(cursor).ok());
@@ -106,6 +102,20 @@ pub(crate) fn take_notice(
         gap.log(id, state);
     }
     Ok(gap.mark)
+}
+
+/// Removes the gap that a source has reported under a former spelling of its pattern.
+pub(super) fn forget(state: &mut State, source: &str, path: &Path<'_>) {
+    let publication = gap_id(source, path);
+    if state.head.topics.contains_key(&publication) {
+        state.log_and_replay(Record::TopicEnded { publication });
+    }
+}
+
+fn gap_id(source: &str, path: &Path<'_>) -> ForwardId {
+    let mut id = named("dhlrs incoming gap 1", format!("{source}\n{path}"));
+    id[..TAG.len()].copy_from_slice(&TAG);
+    id
 }
 
 /// A dismissed gap makes room, because its source may be gone for good.

@@ -110,7 +110,10 @@ pub(crate) fn take_notice(
 ) -> MovedRecords {
     let id = source_id(notice.sender, &notice.path);
     let mut source = Source::of(&state.head, &id);
-    source.name = short(&notice.source);
+    let former = std::mem::replace(&mut source.name, short(&notice.source));
+    if former != source.name {
+        super::reported_gaps::forget(state, &former, &notice.path);
+    }
     source.target = short(&own.clone().at(notice.path.clone()).to_string());
     let kinds = notice.problems.iter();
     source.problems = kinds.map(|kind| kind.name().to_owned()).collect();
