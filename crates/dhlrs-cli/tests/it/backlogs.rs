@@ -265,7 +265,6 @@ fn a_repair_fails_while_the_target_refuses_a_record() {
     let _target = world.serve(&[
         "--name",
         "centre/p",
-        "--memory",
         "--connect",
         &gate.url,
         "--check",
