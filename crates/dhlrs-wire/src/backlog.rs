@@ -33,6 +33,8 @@ pub struct BacklogReport {
     pub has_gap: bool,
     /// Whether a repair has begun, and the target has not acknowledged all repair data yet.
     pub is_repairing: bool,
+    /// The cause of a forward's gap and its remedy, for people. `None`: there is no gap, or this is not the forward's source.
+    pub gap_message: Option<String>,
 }
 
 /// The action of an [`Request::Backlogs`](crate::Request::Backlogs).

@@ -44,16 +44,9 @@ pub(crate) async fn forward(
     let address = store.address().clone();
     let own = store.backlogs().timeout(client.timeout()).await?;
     let is_incoming = |report: &BacklogReport| own.iter().all(|own| own.pattern != report.pattern);
-    let is_left =
-        |report: &BacklogReport| report.has_gap && !report.is_repairing && !is_incoming(report);
-    let mut remainder = None;
     if args.action == ForwardAction::Repair {
         let sender = sender(client, store).await?;
         await_repairs(client, &sender, &mut reports).await?;
-        let left = Vec::from_iter(reports.iter().filter(|report| is_left(report)));
-        if !left.is_empty() {
-            remainder = Some(remaining_gaps(client, sender.address(), &left).await?);
-        }
     }
     for report in &reports {
         let outcome = match args.action {
@@ -73,7 +66,10 @@ pub(crate) async fn forward(
             remark("repair_waits", &message, hint, json);
         }
     }
-    if let Some(message) = remainder {
+    let settled = reports.iter().filter(|report| !report.is_repairing);
+    let left = Vec::from_iter(settled.filter_map(|report| report.gap_message.as_deref()));
+    if args.action == ForwardAction::Repair && !left.is_empty() {
+        let message = format!("a gap remains after the repair: {}", left.join("\n"));
         return Err(Failure::new(FailureKind::CheckFailed, message));
     }
     if args.to.is_none()
@@ -84,29 +80,6 @@ pub(crate) async fn forward(
         remark_other_gaps(client, &address, json).await;
     }
     Ok(Exit::Done)
-}
-
-/// Describes the gaps that a repair has left, in the words of the store's problems.
-async fn remaining_gaps(
-    client: &Client,
-    store: &StoreAddress,
-    reports: &[&BacklogReport],
-) -> Result<String, Failure> {
-    let node = report_of(client, store.node().clone()).await?;
-    let problems = node.problems.listed();
-    let describe = |report: &&BacklogReport| {
-        let name = format!("{} -> {}", report.pattern, report.target);
-        let problem = problems.iter().find(|problem| {
-            problem.store.as_deref() == Some(store.store().as_str())
-                && problem.message.starts_with(&format!("{name}: "))
-        });
-        problem.map_or(name, |problem| problem.message.clone())
-    };
-    let gaps = Vec::from_iter(reports.iter().map(describe));
-    Ok(format!(
-        "a gap remains after the repair: {}",
-        gaps.join("\n")
-    ))
 }
 
 /// The store's own gaps are settled, so any other gap belongs to a forward into the store.

@@ -169,6 +169,8 @@ impl Forwards {
         let forwards = self.list.iter().map(|running| {
             let outlet = &running.outlet;
             let mut report = report(now, outlet, outlet.backlog.waiting_upto(u64::MAX), head);
+            let problem = self.gap_problem(outlet, ProblemKind::ForwardGap, head);
+            report.gap_message = problem.map(|problem| problem.message);
             report.has_gap |= matches!(self.condition(running, head), Condition::Stopped(_));
             report
         });
