@@ -534,8 +534,9 @@ Examples:
   dhlrs access rm shop3";
 
 pub(super) const FORWARD: &str = "\
-A repair removes nothing from the target, unless the forward uses `exact,`. Connect directly to the
-source node, as its own user or with a key that has the `admin` right.
+A repair makes each list and record equal to the source's. It removes no other data from the target,
+unless the forward uses `exact,`. Connect directly to the source node, as its own user or with a key
+that has the `admin` right.
 
 Examples:
   dhlrs forward repair '//orders'
