@@ -10,7 +10,7 @@ pub const BACKLOG_BYTES_MAX: u64 = 4 << 30;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ForwardMode {
-    /// The forward sends each removal, and removes nothing else from the target.
+    /// The forward sends each removal, and replaces lists and records whole. It removes nothing else from the target.
     #[default]
     Plain,
     /// Like `Plain`, but the forward also makes the target equal to the source, when the forward begins and after a
