@@ -50,7 +50,7 @@ pub(crate) fn revision_writer(note: &[u8]) -> Result<Option<Writer>, DecodeError
         .transpose()
 }
 
-/// Returns the records of a Raft entry of 0.1, with a [`Writer`] before each change. `spans` are the notes that followed
+/// Returns the records of a Raft entry of 0.1, with a `Writer` before each change. `spans` are the notes that followed
 /// the entry. `None`: a record or a note is invalid.
 #[must_use]
 pub fn records_with_writers(mut records: &[u8], mut spans: &[u8]) -> Option<Bytes> {

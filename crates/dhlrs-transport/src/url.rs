@@ -30,7 +30,7 @@ const BUILT_IN: [&str; 10] = [
 ///
 /// The host is a name or an address of ASCII letters, digits, `-`, `.` and `_`, or an IPv6 address in brackets. `key`
 /// is the public key with which the peer must authenticate, as 64 lowercase hex digits; the link layer uses it, and
-/// transports ignore it. Brokers also have the options [`also`](Self::also), [`db`](Self::db), [`lists`](Self::lists)
+/// transports ignore it. Brokers also have the options [`also`](Self::also), [`db`](Self::db)
 /// and [`history`](Self::history). A URL cannot contain `@` or a fragment. Credentials are options of the transport,
 /// because in a URL they would reach logs. A URL is limited to [`URL_BYTES_MAX`] bytes.
 ///
