@@ -65,20 +65,13 @@ impl<'a> ArchiveFilter<'a> {
                 && let path = written_path(edit).into_owned()
                 && self.depth_in_record(&path) == Some(0)
                 && self
-                    .source_path(&path)
+                    .forward
+                    .path_at_source(&path)
                     .is_some_and(|here| before.stored_node(&here).is_none())
             {
                 replace_bag(edit);
             }
         }
-    }
-
-    fn source_path(&self, path: &Path<'_>) -> Option<Path<'static>> {
-        self.forward
-            .pattern
-            .literal_prefix()
-            .join(&path.strip_prefix(self.forward.to.path())?)
-            .ok()
     }
 
     fn keeps(&mut self, edit: &mut Edit) -> bool {
@@ -142,7 +135,7 @@ impl<'a> ArchiveFilter<'a> {
 
     /// Whether the archive may have records below this path, which a scalar would replace.
     fn holds_records(&self, path: &Path<'_>) -> bool {
-        let (Some(records), Some(here)) = (self.records, self.source_path(path)) else {
+        let (Some(records), Some(here)) = (self.records, self.forward.path_at_source(path)) else {
             return false;
         };
         here.query().is_none()
@@ -168,7 +161,7 @@ impl<'a> ArchiveFilter<'a> {
     /// Returns the number of steps from a record down to this path. `None`: the path is in no record.
     pub(super) fn depth_in_record(&self, path: &Path<'_>) -> Option<usize> {
         let records = self.records?;
-        let here = self.source_path(path)?;
+        let here = self.forward.path_at_source(path)?;
         let depth = records.steps().count();
         here.depth()
             .checked_sub(depth)
@@ -218,7 +211,7 @@ impl Sending<'_> {
         let is_whole = |path: &Path<'static>| all.iter().any(|own| begins_record(&own.edit, path));
         let last_digest = last.filter(is_whole).and_then(|path| {
             let tree = &self.state.published.tree;
-            let record = tree.stored_node(&filter.source_path(&path)?)?;
+            let record = tree.stored_node(&filter.forward.path_at_source(&path)?)?;
             Some(digest_of_node(record, &path))
         });
         message
