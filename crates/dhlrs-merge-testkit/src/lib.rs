@@ -24,7 +24,7 @@
 //! ```
 //!
 //! Edits come from any [`proptest`] strategy. For your own `proptest!` block, take [`histories`] and [`MergeTest::run`]. To
-//! script one case, use [`TestReplica`] with [`TestDocuments`]. The example `lost_insert` compares a set with a map.
+//! script one case, use [`TestReplica`] with [`TestDocuments`]. The example `lost_insert` compares a string with a set.
 //!
 //! The replicas run the merge code of a real store, without its keys, disk and links.
 
