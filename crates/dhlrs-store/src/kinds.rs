@@ -261,9 +261,12 @@ impl Kind {
     }
 
     /// Hands the tree of another store to the rules.
-    pub(crate) fn source(&mut self, now: Time, source: Source) {
+    pub(crate) fn source(&mut self, now: Time, source: Source, is_open: bool) {
         if let Self::Ruled(own) = self {
             own.source(now, source);
+            if !is_open {
+                own.trim_sources();
+            }
         }
     }
 
@@ -437,6 +440,7 @@ impl Kind {
     pub(crate) fn take_up(&mut self, read: Self) {
         match (&mut *self, read) {
             (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
+            (Self::Ruled(own), Self::Ruled(mut read)) => own.take_up_log(&mut read),
             (_, read) => *self = read,
         }
     }

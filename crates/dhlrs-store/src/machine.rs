@@ -378,9 +378,7 @@ impl Store {
                 self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
             }
             Input::Gossip(gossip) => self.gossip(now, gossip, out),
-            // A store asks for all source trees again when it opens.
-            Input::Source(..) if !state.is_open() => {}
-            Input::Source(source) => self.kind.source(now, *source),
+            Input::Source(source) => self.kind.source(now, *source, state.is_open()),
             Input::SlowLink(link) => self.change_link(now, link, |met| met.is_slow = true),
             Input::LinkWithoutStore(link) => {
                 self.change_link(now, link, |met| met.lacks_store = true)

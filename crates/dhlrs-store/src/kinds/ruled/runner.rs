@@ -15,6 +15,21 @@ use crate::serving::forward::cause::mark_answered;
 use crate::state::State;
 
 impl Ruled {
+    /// Adopts the state that was read from the log after a failed write. Keeps the revisions of the sources that
+    /// follow the logged progress, because the sources do not deliver them again.
+    pub(crate) fn take_up_log(&mut self, read: &mut Self) {
+        if let Some(logged) = &read.progress {
+            read.sources = std::mem::take(&mut self.sources).rewound(logged);
+            read.history = std::mem::take(&mut self.history);
+        }
+        std::mem::swap(self, read);
+    }
+
+    /// Limits the revisions that wait while the store is fenced.
+    pub(crate) fn trim_sources(&mut self) {
+        self.sources.trim();
+    }
+
     /// Restarts the rules when the store has opened: the rule text is loaded, and all trees are read again.
     pub(crate) fn opened(&mut self, cx: &RuleContext<'_>) {
         let ruling = cx.setup.ruling.as_ref();
@@ -24,6 +39,8 @@ impl Ruled {
                 .map(|ruling| ruling.functions.clone())
                 .unwrap_or_default(),
             progress: self.progress.take(),
+            sources: std::mem::take(&mut self.sources),
+            history: std::mem::take(&mut self.history),
             ..Self::new(std::mem::take(&mut self.options))
         };
     }
@@ -36,7 +53,13 @@ impl Ruled {
         now: Time,
         out: &mut Outputs,
     ) -> Option<Concluded> {
-        let has_room = !cx.state.tickets.is_full();
+        let tickets = &cx.state.tickets;
+        self.sources.forget_steps(if tickets.is_idle() {
+            u64::MAX
+        } else {
+            tickets.released()
+        });
+        let has_room = !tickets.is_full();
         let Some(concluded) = has_room.then(|| self.go_on(cx, now, out)).flatten() else {
             self.begin_calls(cx.state, now, out);
             return None;
@@ -255,6 +278,9 @@ impl Ruled {
         self.allow_reactions(stale);
         let mut concluded = self.step_by(cx.state, &advances).unwrap_or_default();
         concluded.warnings.extend(warnings);
+        if self.progress.is_some() && self.has_begun() {
+            self.sources.keep(advances, cx.state.tickets.number());
+        }
         concluded
     }
 

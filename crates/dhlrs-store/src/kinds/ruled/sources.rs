@@ -8,7 +8,7 @@
 mod queue;
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::Timestamp;
 use dhlrs_clock::Time;
@@ -20,6 +20,7 @@ use crate::kinds::ruled::sources::queue::{Arrival, Queue, Rank};
 use crate::planted::MirrorFault;
 use crate::port::provenance::Basis;
 use crate::port::{Revised, Source};
+use crate::serving::readers::{BACKLOG_BYTES_MAX, BACKLOG_REVISIONS_MAX, revised_bytes};
 
 /// The time in ms after which the wait for another rule store is reported as a problem.
 const WAIT_MS_MAX: u64 = 5_000;
@@ -33,6 +34,20 @@ pub(super) struct Sources {
     time: Option<Timestamp>,
     /// The current wait for a source. `None`: no source is blocking the rules.
     wait: Option<Wait>,
+    /// The steps that a failed write to the log may undo, oldest first.
+    undoable: VecDeque<Taken>,
+    /// The sum of the `bytes` in `undoable`.
+    undoable_bytes: usize,
+}
+
+/// The advances of one step.
+#[derive(Debug)]
+struct Taken {
+    advances: Vec<Advance>,
+    /// The sequence number of the commit group with the step's records.
+    ticket: u64,
+    /// The estimated memory of the step's changes.
+    bytes: usize,
 }
 
 #[derive(Debug)]
@@ -46,6 +61,7 @@ struct Wait {
 pub(super) struct Cut(Vec<usize>);
 
 /// The progress of one source from one cut to the next.
+#[derive(Debug)]
 pub(super) struct Advance {
     pub(super) store: StoreName,
     /// The source's previous snapshot. `None`: the source had no earlier snapshot.
@@ -274,6 +290,62 @@ impl Sources {
             }
         });
         advances.collect()
+    }
+
+    /// Keeps the advances of a step until the commit group `ticket` is durable.
+    pub(super) fn keep(&mut self, advances: Vec<Advance>, ticket: u64) {
+        let revised = advances.iter().flat_map(|advance| &advance.revised);
+        let bytes = revised.map(revised_bytes).sum();
+        self.undoable_bytes += bytes;
+        self.undoable.push_back(Taken {
+            advances,
+            ticket,
+            bytes,
+        });
+    }
+
+    /// Forgets the steps of the commit groups up to `durable`, and the oldest steps that exceed the limits.
+    pub(super) fn forget_steps(&mut self, durable: u64) {
+        while let Some(oldest) = self.undoable.front()
+            && (oldest.ticket <= durable
+                || self.undoable.len() > BACKLOG_REVISIONS_MAX
+                || self.undoable_bytes > BACKLOG_BYTES_MAX)
+        {
+            self.undoable_bytes -= oldest.bytes;
+            self.undoable.pop_front();
+        }
+    }
+
+    /// Limits the snapshots that wait while the rules cannot run.
+    pub(super) fn trim(&mut self) {
+        self.queues.values_mut().for_each(Queue::trim);
+    }
+
+    /// Goes back to the cut of the logged progress, or as near to it as the kept steps allow. That cut is queued as the
+    /// first one.
+    pub(super) fn rewound(mut self, logged: &Progress) -> Self {
+        let is_ahead = |sources: &Self| {
+            logged.revisions.iter().any(|(name, revision)| {
+                let mut present = sources.iter();
+                present.any(|(store, seen)| store.as_str() == name && seen.revision > *revision)
+            })
+        };
+        while is_ahead(&self)
+            && let Some(taken) = self.undoable.pop_back()
+        {
+            for advance in taken.advances {
+                if let Some(queue) = self.queues.get_mut(&advance.store) {
+                    queue.put_back(advance.before, advance.revised);
+                }
+            }
+        }
+        self.queues.values_mut().for_each(Queue::begin_again);
+        Self {
+            queues: self.queues,
+            deliveries: self.deliveries,
+            time: Some(Timestamp::from_ms(logged.wall_ms)),
+            ..Self::default()
+        }
     }
 
     /// Whether the clock of the rules is paused until another rule store advances.

@@ -201,6 +201,25 @@ impl Queue {
         (std::mem::replace(&mut self.present, next), revised)
     }
 
+    /// Undoes a [`take`](Self::take), given its result.
+    pub(super) fn put_back(&mut self, before: Option<Seen>, revised: Vec<Revised>) {
+        if let Some(seen) = std::mem::replace(&mut self.present, before) {
+            self.later.push_front(seen);
+        }
+        for revised in revised.into_iter().rev() {
+            self.bytes += revised_bytes(&revised);
+            self.revised.push_front(revised);
+        }
+    }
+
+    /// Queues the current snapshot as the first state of the source.
+    pub(super) fn begin_again(&mut self) {
+        if let Some(mut first) = self.present.take() {
+            first.rank = Rank::First;
+            self.later.push_front(first);
+        }
+    }
+
     /// Whether a rule, a trigger or a restore has led to the next revision.
     pub(super) fn has_cause(&self) -> bool {
         self.revised
