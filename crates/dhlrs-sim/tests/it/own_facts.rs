@@ -1,4 +1,5 @@
-//! Own facts and calls depend on the sequence of readings, and not on their pace, on crashes or on the clock.
+//! Own facts, writes and calls depend on the sequence of readings, and not on their pace, on crashes, on a full disk or on
+//! the clock.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,11 @@ const RULES: &str = r#"
 fact Probe(t: int, n: int) at "main/probes.{id}"
 fact State(id, n, last, high, sum, travel, excursions) key id
 fact Hot(id, since) key id
+fact Top(high) at "main/tops.{id}"
+fact Sale(amount, booked) at "main/sales.{id}"
+fact Till(total) at "main/till"
+rule "copy" when s: State() then put Top(id: s.id, high: s.high)
+rule "book" when s: Sale(booked == 0) t: Till() then set s.booked = 1 set t.total = t.total + s.amount
 rule "first" when p: Probe() not State(id == p.id)
 then put State(id: p.id, n: p.n, last: p.t, high: p.t, sum: p.t, travel: 0, excursions: 0)
 rule "next" when p: Probe() s: State(id == p.id, n != p.n)
@@ -34,6 +40,7 @@ fn site(seed: u64, text: &str) -> (Cluster, NodeIndex) {
         ..Ruling::default()
     };
     cluster.add_rules(node, "r", ruling, |config| config.logged = true);
+    cluster.write(node, "a/p/main", vec![set("till.total", 0)], 5_000);
     cluster.run_for(1_000);
     (cluster, node)
 }
@@ -41,7 +48,36 @@ fn site(seed: u64, text: &str) -> (Cluster, NodeIndex) {
 /// A reading: its probe, its number and its value.
 type Reading = (u64, i64, i64);
 
-/// Writes bursts of readings, with crashes. Returns those that the source has kept.
+/// Whether the reading with this number comes with a sale of its value.
+const fn is_sale(n: i64) -> bool {
+    n % 13 == 0
+}
+
+/// Interrupts a burst with a full disk, and with crashes.
+fn disturb(cluster: &mut Cluster, node: NodeIndex) {
+    if cluster.dice().chance(50) {
+        for capacity_bytes in [Some(0), None] {
+            let ms = cluster
+                .dice()
+                .roll(if capacity_bytes.is_some() { 12 } else { 100 });
+            cluster.run_for(ms);
+            cluster
+                .disk(node)
+                .unwrap()
+                .set_capacity_bytes(capacity_bytes);
+        }
+    }
+    while cluster.dice().chance(40) {
+        let ms = cluster.dice().roll(12);
+        cluster.run_for(ms);
+        let losses = [Loss::Process, Loss::Unsynced, Loss::Torn];
+        let loss = *cluster.dice().pick(&losses).unwrap();
+        cluster.crash(node, loss);
+        cluster.restart(node);
+    }
+}
+
+/// Writes bursts of readings, with faults. Returns those that the source has kept.
 fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
     let mut readings: Vec<Reading> = Vec::new();
     for _ in 0..12 {
@@ -62,6 +98,12 @@ fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
                     set(&format!("probes.p{probe}.t"), t),
                     set(&format!("probes.p{probe}.n"), n),
                 ]);
+                if is_sale(n) {
+                    edits.extend([
+                        set(&format!("sales.s{n}.amount"), t),
+                        set(&format!("sales.s{n}.booked"), 0),
+                    ]);
+                }
             }
             edits.push(set("count", readings.len() as i64));
             cluster.write(node, "a/p/main", edits, 5_000);
@@ -69,24 +111,15 @@ fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
                 cluster.run_for(1);
             }
         }
-        while cluster.dice().chance(50) {
-            let ms = cluster.dice().roll(12);
-            cluster.run_for(ms);
-            let loss = *cluster
-                .dice()
-                .pick(&[Loss::Process, Loss::Unsynced, Loss::Torn])
-                .unwrap();
-            cluster.crash(node, loss);
-            cluster.restart(node);
-        }
-        cluster.run_for(500);
+        disturb(cluster, node);
+        cluster.run_for(6_000);
         readings.truncate(shown(cluster, node, "main", "count").unwrap_or(0) as usize);
     }
     readings
 }
 
 #[test]
-fn law_any_bursts_and_crashes_give_the_result_of_a_plain_loop() {
+fn law_any_bursts_crashes_and_full_disks_give_the_result_of_a_plain_loop() {
     let seeds = if std::env::var_os("DHLRS_LONG").is_some() {
         200
     } else {
@@ -122,7 +155,18 @@ fn law_any_bursts_and_crashes_give_the_result_of_a_plain_loop() {
                 [high, sum, travel, excursions].map(|value| last.and(Some(value))),
                 "seed {seed}, p{probe}"
             );
+            assert_eq!(
+                shown(&cluster, node, "main", &format!("tops.p{probe}.high")),
+                last.and(Some(high)),
+                "seed {seed}, p{probe}"
+            );
         }
+        let sales = readings.iter().filter(|reading| is_sale(reading.1));
+        assert_eq!(
+            shown(&cluster, node, "main", "till.total"),
+            Some(sales.map(|reading| reading.2).sum()),
+            "seed {seed}"
+        );
         let made = cluster.rule_calls().iter().map(|call| {
             (
                 &call.key,
@@ -138,7 +182,8 @@ fn law_any_bursts_and_crashes_give_the_result_of_a_plain_loop() {
         assert_eq!(made, calls, "seed {seed}");
         assert_eq!(
             cluster.published(node, "r").unwrap().get("missed.main"),
-            None
+            None,
+            "seed {seed}"
         );
     }
 }
