@@ -22,8 +22,7 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use crate::{
-    FunctionOptions, HaltReason, Halted, Key, PACED_CALLS_MAX, Record, RecordChange, RecordState,
-    RuleStatus,
+    FunctionOptions, HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
     expression::Expression,
     network::{KeyParts, NodeId, Slot, View},
 };
@@ -32,7 +31,7 @@ pub(crate) use choice::{Chosen, Next};
 use failures::{Failure, Failures};
 use outbox::Outbox;
 pub(crate) use outbox::{Call, Spelled};
-use pace::Pace;
+use pace::{Debt, Pace};
 use pool::{Pool, Standing};
 use queue::Queue;
 
@@ -60,7 +59,7 @@ pub(crate) struct Agenda {
     /// Matches that may react later.
     timers: BTreeSet<(i64, Key)>,
     targets: BTreeMap<Target, Pause>,
-    /// The number of calls in flight.
+    /// The number of calls in flight that are not logged.
     calls: usize,
     outbox: Outbox,
     failures: Failures,
@@ -81,6 +80,12 @@ pub(crate) struct Agenda {
     pub(crate) never_catches_up: bool,
     /// `None`: rules halt at the rate limit.
     pace: Option<Pace>,
+    /// The used part of each rule's pace, keyed by rule name. It outlives the rule, as its calls do.
+    debts: BTreeMap<Text, Debt>,
+    /// Whether a source is a replica or a mirror, so that a cycle of writes may pass through other nodes.
+    pub(crate) has_remote_sources: bool,
+    /// The rules that hold even a single match of `old`.
+    beginners: BTreeSet<Text>,
     /// The matches that a new rule set has found so far, keyed by rule. `None`: new matches react as usual.
     old: Option<BTreeMap<usize, Vec<Key>>>,
     /// The number of matches that have begun since the last write of own facts.
@@ -185,8 +190,8 @@ struct Reacting {
     exempt: u64,
     /// The times of the rule's reactions within the last minute.
     recent: VecDeque<i64>,
-    /// The time at which the rule has paid for its reactions, at its pace. `None`: it has not reacted.
-    paid_at: Option<i64>,
+    /// The subjects of the rule's latest writes, newest first.
+    written: VecDeque<Key>,
     /// The time in ns at which a full store refused the rule's last write. `None`: that write had another outcome.
     refused_at: Option<i64>,
 }
@@ -249,15 +254,6 @@ enum Wait {
 }
 
 impl Reacting {
-    // Counts a reaction towards the rate limit.
-    fn count_reaction(&mut self, now: &Now<'_>, pace: Option<Pace>) {
-        if let Some(pace) = pace {
-            pace.charge(self, now.view.now.as_ns());
-        } else if now.reactions_max < u64::MAX {
-            self.recent.push_back(now.view.now.as_ns());
-        }
-    }
-
     /// Returns the end of the pause after a refusal by a full store. `None`: the rule may write at `time`.
     fn full_until(&self, time: i64) -> Option<i64> {
         let from = self.refused_at?;
@@ -336,6 +332,10 @@ impl Agenda {
         self.outbox.set_options(function, options);
     }
 
+    pub(crate) fn pending_calls(&self) -> impl Iterator<Item = (&Text, usize)> {
+        self.outbox.pending_calls()
+    }
+
     /// Forgets the network nodes that no longer exist.
     pub(crate) fn prune(&mut self, nodes: &BTreeSet<NodeId>) {
         self.by_node.retain(|node, _| nodes.contains(node));
@@ -381,16 +381,15 @@ impl Agenda {
     }
 
     pub(crate) fn brake(&mut self, now: &Now<'_>) {
-        let reactions_max = match self.pace {
-            Some(_) if now.reactions_max < u64::MAX => PACED_CALLS_MAX,
-            _ => now.reactions_max,
-        };
+        if self.pace.is_some() {
+            return;
+        }
+        let reactions_max = now.reactions_max;
         let calling = self.outbox.rules();
         let calling = calling.filter_map(|rule| self.by_name.get(rule));
         for &index in self.ready.iter().chain(calling) {
             let rule = &mut self.rules[index];
-            if rule.manner.target == Target::Own || self.pace.is_some() && !rule.manner.logs_calls()
-            {
+            if rule.manner.target == Target::Own {
                 continue;
             }
             rule.forget_old_reactions(now);

@@ -1,12 +1,15 @@
 //! How the calls of one function are delivered.
 
-use crate::{CALL_MS_MAX, CALLS_MAX};
+use crate::{CALL_MS_MAX, CALLS_MAX, Key, agenda::Call, label::encode_text};
+
+/// The default timeout of a command, in ms.
+const COMMAND_MS_MAX: u64 = 5_000;
 
 /// Options for delivering the calls of one function. The default equals setting no options.
 ///
 /// ```
 /// let pager = dhlrs_rules::FunctionOptions::new().timeout_ms(20_000).tries(5).ordered();
-/// assert_eq!(pager.calls_max(), Some(1));
+/// assert_eq!(pager.calls_max(), 1);
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
@@ -18,8 +21,21 @@ pub struct FunctionOptions {
     /// The age in ms after which a call is no longer attempted. `None`: calls do not expire.
     pub(crate) age_ms_max: Option<u64>,
     pub(crate) is_ordered: bool,
-    /// Whether the process lacks the function, so that its calls are never given up.
-    pub(crate) is_missing: bool,
+    /// Whether `age_ms_max` is the default of commands.
+    pub(crate) has_default_expiry: bool,
+    /// The number of calls that the function's workers can take. `None`: the node makes the calls.
+    fetched_max: Option<usize>,
+    /// `None`: the function publishes no messages.
+    topic: Option<Topic>,
+}
+
+/// The hashes of a topic with placeholders, which keep [`FunctionOptions`] `Copy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Topic {
+    /// The levels, without the names of placeholders.
+    shape: Key,
+    /// The names of the first placeholders. Topics that differ only in later ones share their order.
+    arguments: [Option<Key>; 4],
 }
 
 impl FunctionOptions {
@@ -31,13 +47,11 @@ impl FunctionOptions {
         Self::default()
     }
 
-    /// The options of a function that the process was started without. Its calls wait in order for a later start.
+    /// Lets workers fetch the calls, at most `calls` at a time. The pace does not apply to them.
     #[doc(hidden)]
-    pub fn missing() -> Self {
-        Self {
-            is_missing: true,
-            ..Self::new().ordered()
-        }
+    pub const fn fetched(mut self, calls: usize) -> Self {
+        self.fetched_max = Some(calls);
+        self
     }
 
     /// Sets the timeout of each attempt, in ms. The default is [`CALL_MS_MAX`].
@@ -59,10 +73,21 @@ impl FunctionOptions {
         self
     }
 
-    /// Adds the defaults for commands to devices: they are ordered unless [`at_once`](Self::at_once) is set, and expire.
+    /// Adds the defaults for commands to devices: they are ordered by topic, and expire. `shape` is the topic without
+    /// the names of its placeholders, and `arguments` are these names.
     #[doc(hidden)]
-    pub fn for_commands(mut self, default_age_ms: u64) -> (Self, u64) {
-        self.is_ordered |= self.at_once.is_none();
+    pub fn for_commands(
+        mut self,
+        default_age_ms: u64,
+        shape: &str,
+        arguments: &[&str],
+    ) -> (Self, u64) {
+        self.topic = Some(Topic {
+            shape: Key::of(shape.as_bytes()),
+            arguments: std::array::from_fn(|at| Some(Key::of(arguments.get(at)?.as_bytes()))),
+        });
+        self.timeout_ms.get_or_insert(COMMAND_MS_MAX);
+        self.has_default_expiry = self.age_ms_max.is_none();
         let age_ms = *self.age_ms_max.get_or_insert(default_age_ms);
         (self, age_ms)
     }
@@ -85,14 +110,39 @@ impl FunctionOptions {
         self.timeout_ms.unwrap_or(CALL_MS_MAX)
     }
 
-    /// The maximum number of calls of the function in flight. `None`: the function shares [`CALLS_MAX`] with the other
-    /// functions of a rule store.
-    pub fn calls_max(&self) -> Option<usize> {
-        match self.is_ordered {
-            true => Some(1),
-            // A function with its own timeout gets its own concurrency limit, so that slow calls do not use up the
-            // shared limit.
-            false => self.at_once.or(self.timeout_ms.map(|_| CALLS_MAX)),
+    /// Returns the timeout that was set, in ms.
+    #[doc(hidden)]
+    pub const fn own_timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
+
+    /// The maximum number of calls of the function in flight. The default is [`CALLS_MAX`].
+    pub fn calls_max(&self) -> usize {
+        let own = self.is_ordered.then_some(1).or(self.at_once);
+        own.into_iter()
+            .chain(self.fetched_max)
+            .min()
+            .unwrap_or(CALLS_MAX)
+    }
+
+    pub(crate) const fn is_fetched(&self) -> bool {
+        self.fetched_max.is_some()
+    }
+
+    /// Returns a key that is equal for the calls that must keep their order.
+    pub(crate) fn sequence_of(&self, call: &Call) -> Key {
+        let Some(topic) = &self.topic else {
+            return Key::of(&[&call.subject.as_bytes()[..], call.function.as_bytes()].concat());
+        };
+        let mut bytes = topic.shape.as_bytes().to_vec();
+        for wanted in topic.arguments.iter().flatten() {
+            let mut arguments = call.arguments.iter();
+            if let Some((_, value)) =
+                arguments.find(|(name, _)| Key::of(name.as_bytes()) == *wanted)
+            {
+                encode_text(&value.to_string(), &mut bytes);
+            }
         }
+        Key::of(&bytes)
     }
 }

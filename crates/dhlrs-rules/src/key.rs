@@ -17,6 +17,12 @@ impl Key {
         Self(bytes)
     }
 
+    /// Hashes bytes to a key.
+    pub(crate) fn of(bytes: &[u8]) -> Self {
+        let hash = blake3::hash(bytes);
+        Self(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
     /// Returns the raw bytes of the key.
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0

@@ -48,11 +48,20 @@ pub enum RecordState {
         function: Text,
         /// The argument values captured from the match.
         arguments: Fields,
+        /// Identifies the facts that the call is about. The calls of one function and subject keep their order.
+        subject: Key,
+        /// The position of the call among the calls of its store. 0: it precedes all calls with a number.
+        number: u64,
     },
-    /// `old`: the match is older than its [paced](crate::Reasoner::set_pace) rule, and reacts when this record is removed.
+    /// `old`: the match is [older](crate::Reasoner::expect_old_matches) than its rule, and reacts when this record is removed.
     Old {
         /// The time at which the match was found.
         at: Timestamp,
+    },
+    /// `paced`: the rule has used a part of its [pace](crate::Reasoner::set_pace). The record belongs to no match.
+    Paced {
+        /// The time from which the rule has its whole burst again.
+        until: Timestamp,
     },
 }
 

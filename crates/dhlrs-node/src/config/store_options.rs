@@ -138,8 +138,8 @@ impl StoreOptions {
         })
     }
 
-    /// Sets the rate limit: a rule stops reacting once this many of its matches are due, or have reacted within a minute. The
-    /// default is 1,000.
+    /// Replaces the [`pace`](Self::pace) with a brake: a rule is halted once over this many of its matches are due, or have
+    /// reacted within a minute.
     #[must_use]
     pub fn brake(self, reactions_max: u64) -> Self {
         self.change_rules(|ruling, _| {
@@ -148,8 +148,8 @@ impl StoreOptions {
         })
     }
 
-    /// Slows the [`rules`](Self::rules) instead of halting them: each rule reacts this many times at once, and then this many
-    /// times a minute. It excludes [`brake`](Self::brake).
+    /// Sets the pace of the [`rules`](Self::rules): each rule may make this many calls or cyclic writes at once, and then this
+    /// many a minute. The default is 1,000. It excludes [`brake`](Self::brake).
     #[must_use]
     pub fn pace(mut self, reactions_per_minute: u64) -> Self {
         self.pace = NonZeroU64::new(reactions_per_minute);

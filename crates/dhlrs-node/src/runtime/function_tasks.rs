@@ -202,9 +202,7 @@ impl Function {
         Self {
             code: Arc::new(move |call| Box::pin(run(call))),
             options,
-            places: Arc::new(Semaphore::new(
-                options.calls_max().unwrap_or(Semaphore::MAX_PERMITS),
-            )),
+            places: Arc::new(Semaphore::new(options.calls_max())),
         }
     }
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 use dhlrs_bag::{Text, Timestamp};
 
 use super::{
-    Agenda, Call, Chosen, FAILING_NS_MAX, Failure, Group, Now, Spelled, State, outbox::record_key,
+    Agenda, Call, Chosen, Debt, FAILING_NS_MAX, Failure, Group, Now, Spelled, State,
+    outbox::record_key,
 };
 use crate::{Key, Outcome, Record, RecordState, printing::cut, reaction::call_key};
 
@@ -24,7 +25,9 @@ impl Agenda {
         }
         let rule = self.ready.iter().copied().find(|index| {
             let rule = &self.rules[*index];
-            rule.manner.logs_calls() && self.may_react(rule)
+            rule.manner.logs_calls()
+                && self.may_react(rule)
+                && !self.is_backlogged(&rule.manner.name)
         })?;
         let index = self.rules[rule].queue.first()?;
         let key = self.key(now, rule, index)?;
@@ -46,12 +49,16 @@ impl Agenda {
         })
     }
 
-    pub(crate) fn log(&mut self, call: Call) {
+    /// Adds a call to the outbox, and sets its number.
+    pub(crate) fn log(&mut self, mut call: Call) {
+        call.number = self.outbox.next_number();
         let pending = RecordState::Pending {
             of: call.of,
             from: call.from,
             function: call.function.clone(),
             arguments: call.arguments.clone(),
+            subject: call.subject,
+            number: call.number,
         };
         let place = (call.rule.clone(), record_key(call.of, call.from));
         self.changes.insert(place, Some(pending));
@@ -66,11 +73,18 @@ impl Agenda {
     pub(crate) fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
         let mut calls = Vec::new();
         for record in records {
+            if let RecordState::Paced { until } = record.state {
+                let (until, saved) = (until.as_ns(), Some(until.as_ns()));
+                self.debts.insert(record.rule, Debt { until, saved });
+                continue;
+            }
             let RecordState::Pending {
                 of,
                 from,
                 function,
                 arguments,
+                subject,
+                number,
             } = record.state
             else {
                 self.restored.insert(record.key, record);
@@ -84,10 +98,12 @@ impl Agenda {
                 from,
                 function,
                 arguments,
+                subject,
+                number,
                 logs: Vec::new(),
             });
         }
-        calls.sort_by_key(|call| call.from);
+        calls.sort_by_key(|call| (call.number, call.from));
         calls.into_iter().for_each(|call| self.outbox.add(call));
     }
 
@@ -108,6 +124,10 @@ impl Agenda {
                 self.outbox.answered(&function);
                 return self.give_up(now, key, &named, &why);
             }
+            // The worker has gone before it took the call.
+            Outcome::Unavailable if self.outbox.options(&function).is_fetched() => {
+                return self.outbox.put_back(key, now.view.now.as_ns());
+            }
             Outcome::NoAnswer { why } | Outcome::Full { why } => (why, 0),
             Outcome::RetryAfter { why, pause_ms } => (why, pause_ms),
             Outcome::Written { .. } | Outcome::Changed | Outcome::Unavailable => {
@@ -119,12 +139,10 @@ impl Agenda {
         let asked_ns = i64::try_from(asked_ms.saturating_mul(1_000_000)).unwrap_or(i64::MAX);
         let asked_ns = asked_ns.min(FAILING_NS_MAX);
         let tries_left = self.outbox.tries_left(key);
-        let is_missing = self.outbox.is_missing(&function);
         let how_long = match tries_left {
             Some(0) => return self.give_up(now, key, &named, &why),
             Some(1) => "once".to_owned(),
             Some(left) => format!("up to {left} times"),
-            None if is_missing => "until the node has the function".to_owned(),
             None if self.outbox.age_ms_max(key).is_some() => "until it expires".to_owned(),
             None => "for a day".to_owned(),
         };
@@ -132,7 +150,6 @@ impl Agenda {
             None => self.warn(format!(
                 "rule {rule}: {named} has failed, and is retried {how_long} (see `pending.{rule}.{key}`): {why}"
             )),
-            Some(_) if is_missing => {}
             Some(since) if tries_left.is_none() && time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);
             }
@@ -146,7 +163,11 @@ impl Agenda {
         else {
             return false;
         };
-        let age_ms = now.view.now.as_ns().saturating_sub(call.from.as_ns()) / 1_000_000;
+        // The default expiry is meant for an outage, and must not cut a burst short.
+        let token = self.token_time(&call.rule);
+        let token = token.filter(|_| self.outbox.options(&call.function).has_default_expiry);
+        let since = call.from.as_ns().max(token.unwrap_or(i64::MIN));
+        let age_ms = now.view.now.as_ns().saturating_sub(since) / 1_000_000;
         if !u64::try_from(age_ms).is_ok_and(|age_ms| age_ms > age_ms_max) {
             return false;
         }

@@ -10,8 +10,7 @@ use crate::{
     network::{Slot, View},
 };
 
-/// The maximum number of concurrent calls, excluding calls of functions with a
-/// [limit](crate::FunctionOptions::calls_max) of their own.
+/// The default [limit](crate::FunctionOptions::calls_max) on the concurrent calls of one function.
 pub const CALLS_MAX: usize = 16;
 
 /// The next reaction to execute.
@@ -132,6 +131,7 @@ impl Agenda {
             self.waits = None;
         }
         self.outbox.ring(time);
+        self.refill(time);
         self.brake(now);
     }
 
@@ -147,7 +147,7 @@ impl Agenda {
                 && self.may_react(rule)
                 && !rule.manner.logs_calls()
                 && rule.manner.target != Target::Own
-                && self.paced_until(rule, time).is_none()
+                && self.paced_until(&rule.manner.name, time).is_none()
                 && rule.full_until(time).is_none()
                 && self.is_free(&rule.manner.target, time)
         });
@@ -164,10 +164,11 @@ impl Agenda {
         }
         let (rule, index) = first?;
         let key = self.key(now, rule, index)?;
-        let reacting = &mut self.rules[rule];
-        let slots = reacting.matches.slots(index).to_vec();
-        reacting.count_reaction(now, self.pace);
-        let target = reacting.manner.target.clone();
+        let slots = self.rules[rule].matches.slots(index).to_vec();
+        let manner = &self.rules[rule].manner;
+        let (name, target) = (manner.name.clone(), manner.target.clone());
+        let is_paced = self.is_paced(now, rule, index, key);
+        self.count_reaction(now, &name, is_paced);
         let next = match target {
             Target::Log => State::Fired,
             _ => State::Running,
@@ -199,9 +200,9 @@ impl Agenda {
             return None;
         }
         let (call, is_first) = self.outbox.start(key)?;
-        self.calls += 1;
-        if let Some(index) = self.by_name.get(&call.rule).filter(|_| is_first) {
-            self.rules[*index].count_reaction(now, self.pace);
+        if is_first {
+            let is_paced = !self.outbox.options(&call.function).is_fetched();
+            self.count_reaction(now, &call.rule, is_paced);
         }
         let has_record = |index: &usize| self.rules[*index].manner.waits();
         let is_new = !self.by_name.get(&call.rule).is_some_and(has_record);
@@ -211,17 +212,13 @@ impl Agenda {
 
     fn first_call(&self, now: &Now<'_>) -> Option<(Key, i64)> {
         // A call in the outbox is made even if its rule has since been halted by a limit or removed from the rule set.
+        let time = now.view.now.as_ns();
         let salience = |rule: &str| {
-            let Some(index) = self.by_name.get(rule) else {
-                return Some(0);
-            };
-            let rule = &self.rules[*index];
-            self.paced_until(rule, now.view.now.as_ns())
-                .is_none()
-                .then_some(rule.manner.salience)
+            let index = self.by_name.get(rule);
+            index.map_or(0, |index| self.rules[*index].manner.salience)
         };
-        self.outbox
-            .first(now.view.now.as_ns(), self.calls, salience)
+        let has_token = |rule: &str| self.paced_until(rule, time).is_none();
+        self.outbox.first(time, has_token, salience)
     }
 
     pub(super) fn may_react(&self, rule: &Reacting) -> bool {

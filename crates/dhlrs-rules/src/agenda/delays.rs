@@ -90,10 +90,11 @@ impl Agenda {
             .values_mut()
             .for_each(|pause| shift(&mut pause.until));
         for rule in &mut self.rules {
-            rule.recent
-                .iter_mut()
-                .chain(&mut rule.paid_at)
-                .for_each(shift);
+            rule.recent.iter_mut().for_each(shift);
+        }
+        for debt in self.debts.values_mut() {
+            shift(&mut debt.until);
+            debt.saved.iter_mut().for_each(shift);
         }
         if let Some(Wait::Revision { until, .. }) = &mut self.waits {
             shift(until);

@@ -357,6 +357,7 @@ impl Agenda {
                     }
                 }
                 RecordState::Old { .. } => group.state = State::Old,
+                RecordState::Paced { .. } => {}
                 RecordState::Fired { answer, .. } => {
                     group.state = State::Fired;
                     group.answer.clone_from(&answer);

@@ -10,7 +10,7 @@ use std::{
 use dhlrs_bag::{Text, Timestamp, formats::value_to_json};
 
 use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
-use crate::{CALLS_MAX, Fields, FunctionOptions, Key};
+use crate::{Fields, FunctionOptions, Key};
 
 /// Calls to a function are paused after this many different calls have failed in a row.
 const FAILURES_BEFORE_REST: u32 = 5;
@@ -28,6 +28,10 @@ pub(crate) struct Call {
     pub(crate) from: Timestamp,
     pub(crate) function: Text,
     pub(crate) arguments: Fields,
+    /// Identifies the facts that the call is about.
+    pub(crate) subject: Key,
+    /// The position of the call among the logged calls of its store. 0: unknown.
+    pub(crate) number: u64,
     /// Log lines, emitted only with the first attempt.
     pub(crate) logs: Vec<Text>,
     /// The chain of rules whose reactions caused the call, including the rule that makes the call.
@@ -40,6 +44,8 @@ pub(super) struct Outbox {
     calls: BTreeMap<Key, Entry>,
     /// The calls that are ready, in one queue (lane) per rule and function. No lane is empty.
     lanes: BTreeMap<(Text, Text), BTreeSet<(Turn, Key)>>,
+    /// The record keys of all calls, keyed by sequence and number. Only the first call of a sequence may start.
+    sequences: BTreeMap<(Key, u64), Key>,
     /// Calls that have failed, sorted by the time of their next attempt.
     retries: BTreeSet<(i64, Key)>,
     /// Functions whose last call has failed.
@@ -69,6 +75,10 @@ pub(super) struct Counts {
 struct Entry {
     call: Call,
     turn: Turn,
+    /// Identifies the calls among which this call keeps its order.
+    sequence: Key,
+    /// Whether the call has been started in this process.
+    has_started: bool,
     place: CallStage,
     /// The time of the first failure in this process, and the last error. `None`: no attempt has failed.
     failing: Option<(i64, Text)>,
@@ -85,6 +95,8 @@ struct Turn {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CallStage {
+    /// The call waits for an earlier call of its sequence.
+    Behind,
     Lane,
     InFlight,
     /// The call waits until this time.
@@ -100,12 +112,7 @@ struct Trouble {
 
 /// Derives a record key from a match's key and a timestamp.
 pub(super) fn record_key(of: Key, at: Timestamp) -> Key {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(of.as_bytes());
-    hasher.update(&at.as_ns().to_le_bytes());
-    let mut key = [0; 16];
-    hasher.finalize_xof().fill(&mut key);
-    Key::from_bytes(key)
+    Key::of(&[&of.as_bytes()[..], &at.as_ns().to_le_bytes()].concat())
 }
 
 impl Outbox {
@@ -137,9 +144,19 @@ impl Outbox {
         callees.any(|callee| callee.options.tries_max.is_some() && !callee.pending.is_empty())
     }
 
-    pub(super) fn is_missing(&self, function: &Text) -> bool {
+    pub(super) fn options(&self, function: &str) -> FunctionOptions {
         let callee = self.functions.get(function);
-        callee.is_some_and(|callee| callee.options.is_missing)
+        callee.map(|callee| callee.options).unwrap_or_default()
+    }
+
+    pub(super) fn pending_calls(&self) -> impl Iterator<Item = (&Text, usize)> {
+        let all = self.functions.iter();
+        let all = all.map(|(function, callee)| (function, callee.pending.len()));
+        all.filter(|(_, calls)| *calls > 0)
+    }
+
+    pub(super) const fn next_number(&self) -> u64 {
+        self.added.saturating_add(1)
     }
 
     /// Adds a call, unless it is already pending.
@@ -148,14 +165,22 @@ impl Outbox {
         if self.calls.contains_key(&key) {
             return;
         }
-        self.added += 1;
+        self.added = self.next_number().max(call.number);
         let number = self.added;
+        let sequence = self.options(&call.function).sequence_of(&call);
+        let place = match self.head(sequence) {
+            Some(_) => CallStage::Behind,
+            None => CallStage::Lane,
+        };
+        self.sequences.insert((sequence, number), key);
         self.callee(&call.function).pending.insert(number, key);
         self.counts.entry(call.rule.clone()).or_default().pending += 1;
         let entry = Entry {
             call,
             turn: Turn { tries: 0, number },
-            place: CallStage::Lane,
+            sequence,
+            has_started: false,
+            place,
             failing: None,
             pause_ns: 0,
         };
@@ -193,19 +218,13 @@ impl Outbox {
         found
     }
 
-    /// Returns the next call to make, and the salience of its rule. `in_flight` counts the calls of all functions.
-    /// `salience` returns `None` for a rule that must wait.
+    /// Returns the next call to make, and the salience of its rule.
     pub(super) fn first(
         &self,
         time: i64,
-        in_flight: usize,
-        salience: impl Fn(&str) -> Option<i64>,
+        has_token: impl Fn(&str) -> bool,
+        salience: impl Fn(&str) -> i64,
     ) -> Option<(Key, i64)> {
-        let limited = self
-            .functions
-            .values()
-            .filter(|callee| callee.options.calls_max().is_some());
-        let shared = in_flight.saturating_sub(limited.map(|callee| callee.in_flight).sum());
         let lanes = self.lanes.iter();
         let free = lanes.filter(|((_, function), _)| self.rests_until(function) <= time);
         let firsts = free.filter_map(|((rule, function), lane)| {
@@ -217,18 +236,19 @@ impl Outbox {
                 }
                 false => lane.first()?,
             };
-            let calls_max = callee.options.calls_max();
-            let has_room =
-                calls_max.map_or(shared < CALLS_MAX, |calls_max| callee.in_flight < calls_max);
-            has_room.then_some((turn.tries, Reverse(salience(rule)?), turn.number, *key))
+            let may_start = callee.in_flight < callee.options.calls_max()
+                && (callee.options.is_fetched() || has_token(rule));
+            may_start.then(|| (turn.tries, Reverse(salience(rule)), turn.number, *key))
         });
         let (_, Reverse(salience), _, key) = firsts.min()?;
         Some((key, salience))
     }
 
-    /// The rules with a call that is neither in flight nor in its backoff.
-    pub(super) fn ready_rules(&self) -> impl Iterator<Item = &Text> {
-        self.lanes.keys().map(|(rule, _)| rule)
+    /// The rules with a call that needs a token, and is neither in flight nor in its backoff.
+    pub(super) fn paced_rules(&self) -> impl Iterator<Item = &Text> {
+        let lanes = self.lanes.keys();
+        let paced = lanes.filter(|(_, function)| !self.options(function).is_fetched());
+        paced.map(|(rule, _)| rule)
     }
 
     /// Moves all backoffs with the clock.
@@ -252,21 +272,24 @@ impl Outbox {
     pub(super) fn ring(&mut self, time: i64) {
         while let Some((_, key)) = self.retries.first().copied().filter(|(at, _)| *at <= time) {
             self.retries.pop_first();
-            if let Some(mut entry) = self.leave(key) {
-                entry.place = CallStage::Lane;
-                self.enter(key, entry);
-            }
+            self.move_to(key, CallStage::Lane);
         }
     }
 
     /// Marks a call as in flight. Returns the call, and whether this is its first attempt.
     pub(super) fn start(&mut self, key: Key) -> Option<(Call, bool)> {
         let mut entry = self.leave(key)?;
-        let started = (entry.call.clone(), entry.turn.tries == 0);
+        let started = (entry.call.clone(), !entry.has_started);
+        entry.has_started = true;
         entry.call.logs.clear();
         entry.place = CallStage::InFlight;
         self.enter(key, entry);
         Some(started)
+    }
+
+    /// Requeues a call after a short pause, without counting an attempt.
+    pub(super) fn put_back(&mut self, key: Key, time: i64) {
+        self.move_to(key, CallStage::Retry(time.saturating_add(SECOND_NS)));
     }
 
     /// Records that a function has responded, so that calls to it are not paused.
@@ -308,8 +331,14 @@ impl Outbox {
             call,
             failing,
             turn,
+            sequence,
+            place,
             ..
         } = self.leave(key)?;
+        self.sequences.remove(&(sequence, turn.number));
+        if let Some(next) = self.head(sequence).filter(|_| place != CallStage::Behind) {
+            self.move_to(next, CallStage::Lane);
+        }
         self.callee(&call.function).pending.remove(&turn.number);
         // End a function's pause when its last failed call is removed. The status lists only failed calls, so a
         // remaining pause would be invisible.
@@ -337,6 +366,18 @@ impl Outbox {
         rests.filter(|until| *until > time).chain(retry).min()
     }
 
+    /// Returns the oldest call of a sequence.
+    fn head(&self, sequence: Key) -> Option<Key> {
+        let mut calls = self.sequences.range((sequence, 0)..=(sequence, u64::MAX));
+        calls.next().map(|(_, key)| *key)
+    }
+
+    fn move_to(&mut self, key: Key, place: CallStage) {
+        if let Some(entry) = self.leave(key) {
+            self.enter(key, Entry { place, ..entry });
+        }
+    }
+
     fn callee(&mut self, function: &Text) -> &mut Callee {
         self.functions.entry(function.clone()).or_default()
     }
@@ -350,6 +391,7 @@ impl Outbox {
     fn enter(&mut self, key: Key, entry: Entry) {
         let Call { rule, function, .. } = &entry.call;
         match entry.place {
+            CallStage::Behind => {}
             CallStage::Lane => {
                 let lane = self.lanes.entry((rule.clone(), function.clone()));
                 lane.or_default().insert((entry.turn, key));
@@ -368,6 +410,7 @@ impl Outbox {
         let entry = self.calls.remove(&key)?;
         let Call { rule, function, .. } = &entry.call;
         match entry.place {
+            CallStage::Behind => {}
             CallStage::Lane => {
                 let name = (rule.clone(), function.clone());
                 if let Some(lane) = self.lanes.get_mut(&name) {

@@ -234,7 +234,12 @@ impl Agenda {
         if group.state == State::Failed {
             rule.status.failed = rule.status.failed.saturating_sub(1);
         }
-        rule.exempt += u64::from(group.state == State::Old);
+        if group.state == State::Old {
+            rule.exempt += 1;
+            // The delay of the match still applies.
+            group.from = group.from.max(now.view.now.as_ns());
+            return self.schedule(now, key);
+        }
         // The new call must get a different idempotency key.
         group.from = now.view.now.as_ns().max(group.from.saturating_add(1));
         (group.has_record, group.tries, group.failing_since) = (false, 0, None);

@@ -64,10 +64,27 @@ impl KeyParts {
         for field in values {
             encode(tuple.field(*field), bytes);
         }
-        let hash = blake3::hash(bytes);
-        let mut key = [0; 16];
-        key.copy_from_slice(&hash.as_bytes()[..16]);
-        Key::from_bytes(key)
+        Key::of(bytes)
+    }
+
+    /// Returns a key of the `per` facts, or of all facts without `per`. It is equal for all rules that name these facts,
+    /// in any order and under any type.
+    pub(crate) fn subject(&self, tuple: &Tuple<'_>) -> Key {
+        let is_meant = |place: &u32| self.per.as_ref().is_none_or(|per| per.contains(place));
+        let places = self.places.iter().filter(|(place, ..)| is_meant(place));
+        let facts = places.map(|(place, table, identity)| {
+            let (slot, mut bytes) = (tuple.slots[*place as usize], Vec::new());
+            match identity {
+                Identity::Id(_) => {
+                    encode_text(tuple.view.tables[*table as usize].id(slot), &mut bytes);
+                }
+                _ => identity.encode(tuple, *table, slot, &mut bytes),
+            }
+            bytes
+        });
+        let mut facts = Vec::from_iter(facts);
+        facts.sort_unstable();
+        Key::of(&facts.concat())
     }
 }
 

@@ -26,7 +26,7 @@ impl Reasoner {
     /// [`next_wake`](Self::next_wake) is due: call [`step`](Self::step) first.
     ///
     /// Reactions that write are returned one at a time. Each waits until the rules have evaluated the revision that the
-    /// previous write created. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run concurrently. Before a call is made, the
+    /// previous write created. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls of each function run concurrently. Before a call is made, the
     /// records of all steps must be on disk. If [`has_news`](Self::has_news) returns `true`, call `step` once more to
     /// collect the remaining records.
     pub fn next(&mut self, now: Timestamp) -> Option<Reaction> {
@@ -74,7 +74,12 @@ impl Reasoner {
                     ..
                 } = reaction.action
             {
+                let parts = self.planned.rules[chosen.rule].key.as_ref();
+                let view = self.network.view();
+                let subject = parts.map(|parts| parts.subject(&view.tuple(&chosen.slots)));
                 self.agenda.log(Call {
+                    subject: subject.unwrap_or_default(),
+                    number: 0,
                     rule: reaction.rule,
                     of: chosen.key,
                     from: chosen.from,
@@ -248,16 +253,29 @@ impl Reasoner {
         self.options.reactions_max = reactions_max;
     }
 
-    /// Lets each rule react `pace` times at once, and then `pace` times a minute, instead of halting at the rate limit. A rule
-    /// then halts at [`PACED_CALLS_MAX`](crate::PACED_CALLS_MAX) waiting calls.
+    /// Slows rules down, instead of halting them at the rate limit: each rule may make `pace` calls or cyclic writes at
+    /// once, and then `pace` a minute.
     pub fn set_pace(&mut self, pace: Option<NonZeroU64>) {
         self.agenda.set_pace(pace);
     }
 
-    /// Marks the matches of the next step as older than their rules. If a paced rule has more of them than its pace, each gets
-    /// a [`RecordState::Old`], and waits for [`forget`](Self::forget) or [`skip_old`](Self::skip_old).
-    pub fn expect_old_matches(&mut self) {
-        self.agenda.list_old();
+    /// Declares whether a source is a replica or a mirror. If so, repeated writes for the same facts are paced, because
+    /// they may be a cycle through other nodes.
+    #[doc(hidden)]
+    pub const fn set_remote_sources(&mut self, has_some: bool) {
+        self.agenda.has_remote_sources = has_some;
+    }
+
+    /// Marks the matches of the next step as older than their rules. If a rule is one of `beginners`, or has more of them
+    /// than its pace, each gets a [`RecordState::Old`], and waits for [`forget`](Self::forget) or [`skip_old`](Self::skip_old).
+    pub fn expect_old_matches(&mut self, beginners: BTreeSet<Text>) {
+        self.agenda.list_old(beginners);
+    }
+
+    /// Returns each function that has pending calls, with their number.
+    #[doc(hidden)]
+    pub fn pending_calls(&self) -> impl Iterator<Item = (&Text, usize)> {
+        self.agenda.pending_calls()
     }
 
     /// Marks only the matches with a [`RecordState::Old`] as having reacted.

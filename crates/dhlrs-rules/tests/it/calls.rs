@@ -442,21 +442,6 @@ fn a_call_is_given_up_after_its_tries_however_long_they_take() {
 }
 
 #[test]
-fn the_calls_of_a_missing_function_wait_for_a_start_that_has_it() {
-    let mut plant = Plant::new(PUMPS);
-    plant
-        .reasoner
-        .set_function_options("page", FunctionOptions::missing());
-    plant.step(0, pump("p", 9));
-    for days in 0..30 {
-        plant.told(days * 100_000, &busy());
-    }
-    assert_eq!(plant.failed().len(), 0);
-    let mut plant = plant.restarted(PUMPS, 3_000_000, pump("p", 9));
-    assert_eq!(plant.told(3_000_000, &done()), ["p 9"]);
-}
-
-#[test]
 fn a_function_with_a_limit_takes_no_place_of_the_others() {
     for limit in [2, 30] {
         let mut plant = Plant::new(&format!(

@@ -62,7 +62,7 @@ fn many_old_matches_wait_while_new_ones_are_served() {
     for (old, waiting) in [(5, 0), (6, 6)] {
         let mut reasoner = reasoner(PAGE);
         reasoner.set_pace(5.try_into().ok());
-        reasoner.expect_old_matches();
+        reasoner.expect_old_matches(Default::default());
         let mut records = reasoner.step(at(0), pumps(0..old, 1)).records;
         records.retain(|record| matches!(record.state, Some(RecordState::Old { .. })));
         assert_eq!(

@@ -74,7 +74,7 @@ pub struct Ruling {
     /// The process that executes reactions. `None`: this process, unless the rules read a replicated store.
     pub reacts: Option<NodeName>,
     /// The per-rule rate limit. It limits both the number of due matches and the number of reactions per minute.
-    /// `None`: the default of `dhlrs-rules`.
+    /// `None`: rules are slowed to their pace, and never halted.
     pub reactions_max: Option<u64>,
     /// Pure functions that the rules may use.
     pub functions: Functions,
@@ -107,8 +107,10 @@ pub(crate) struct RuleContext<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Ruled {
     options: RuleOptions,
-    /// The reactions per minute to which each rule is slowed. `None`: rules halt at the rate limit.
+    /// The reactions per minute to which each rule is slowed. `None`: the default, unless the store has a brake.
     pace: Option<NonZeroU64>,
+    /// The rules that were added since a text last began to react. `None`: the text has not changed in this process.
+    added_rules: Option<BTreeSet<Text>>,
     own: OwnFacts,
     /// The wall clock minus the monotonic clock in ms, at the last input. `None`: there was no input.
     clock_offset_ms: Option<i64>,

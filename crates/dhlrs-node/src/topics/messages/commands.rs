@@ -50,7 +50,12 @@ pub(crate) fn function(
             "invalid URL: expected mqtt://HOST/TOPIC; a placeholder such as {ARGUMENT} must be a whole topic level".to_owned(),
         ));
     }
-    let (options, expiry_ms) = options.for_commands(EXPIRY_MS);
+    let shape = levels
+        .iter()
+        .map(|level| placeholder(level).map_or(level.as_str(), |_| "+"));
+    let shape = Vec::from_iter(shape).join("/");
+    let arguments = Vec::from_iter(levels.iter().filter_map(|level| placeholder(level)));
+    let (options, expiry_ms) = options.for_commands(EXPIRY_MS, &shape, &arguments);
     let commands = Arc::new(Commands {
         name: name.to_owned(),
         url,

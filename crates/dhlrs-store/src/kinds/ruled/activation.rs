@@ -1,6 +1,7 @@
 //! Activates rule sets: at start-up, when a new one is written, and when the rules restart.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
@@ -131,6 +132,7 @@ impl Ruled {
             return false;
         }
         let Some(old) = old else { return true };
+        Self::note_added_rules(&mut self.added_rules, &old, &new);
         concluded
             .edits
             .extend(own_facts::former_conclusions(&old, &new));
@@ -154,6 +156,14 @@ impl Ruled {
 
     /// Records a pending rule set. It takes effect as soon as every store that it reads has supplied a tree.
     pub(super) fn want(&mut self, rules: Rules, skips: bool, out: &mut Outputs) {
+        if let Some(reasoner) = &self.reasoner {
+            let whole = self.next.as_ref().map(|(text, _)| text);
+            Self::note_added_rules(
+                &mut self.added_rules,
+                whole.unwrap_or(reasoner.rules()),
+                &rules,
+            );
+        }
         // The stores that the active rule set reads are needed until the new rule set replaces it.
         self.wanted.extend(self.needed_by(&rules));
         out.push(Output::Reads(self.wanted.clone()));
@@ -253,7 +263,9 @@ impl Ruled {
             ..
         } = self.gaps(&tree);
         self.resumes = false;
-        let step = self.first_step(cx, now, rules, skips)?;
+        let beginners = self.beginners(&tree, &rules);
+        let ends_beginning = beginners.is_some() && self.absent.is_empty();
+        let step = self.first_step(cx, now, rules, skips, beginners)?;
         warnings.extend(self.edited_rule_warnings(&step));
         let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;
@@ -281,10 +293,9 @@ impl Ruled {
         warnings.extend(self.new_fact_warnings());
         let mut edits = [missed, difference.edits()].concat();
         self.own.put_state_first(&mut edits);
-        edits.extend(
-            self.first_paced_start(&tree)
-                .filter(|_| self.absent.is_empty()),
-        );
+        if ends_beginning {
+            edits.extend(self.end_beginning());
+        }
         Some(Concluded {
             has_read: true,
             warnings,
@@ -324,6 +335,7 @@ impl Ruled {
         now: Time,
         rules: Rules,
         skips: bool,
+        beginners: Option<BTreeSet<Text>>,
     ) -> Option<Step> {
         let (time, may_react) = (self.sources.advance_time(now), self.may_react());
         // Matches that do not react need no rate limit.
@@ -348,11 +360,13 @@ impl Ruled {
         {
             return Some(reasoner.skip_old(time));
         }
-        let finds_old = !skips && self.first_paced_start(&tree).is_some();
+        let is_remote =
+            self.leading.is_none() && self.reads_replicas() || self.ages.oldest().is_some();
         let begin = |reasoner: &mut Reasoner| {
             prepare(reasoner, skips);
-            if finds_old {
-                reasoner.expect_old_matches();
+            reasoner.set_remote_sources(is_remote);
+            if let Some(beginners) = beginners.filter(|_| !skips) {
+                reasoner.expect_old_matches(beginners);
             }
         };
         let step = match &mut self.reasoner {
@@ -392,13 +406,15 @@ impl Ruled {
         if let Some(known) = &cx.setup.functions {
             let called = reasoner.rules().called().into_iter().map(str::to_owned);
             for function in Vec::from_iter(called) {
-                reasoner.set_function_options(&function, FunctionOptions::missing());
+                reasoner.set_function_options(&function, FunctionOptions::new().fetched(0));
             }
             for (function, options) in known {
                 reasoner.set_function_options(function, *options);
             }
         }
-        reasoner.set_pace(self.pace);
+        if self.options.reactions_max.is_none() {
+            reasoner.set_pace(self.pace.or(NonZeroU64::new(REACTIONS_MAX)));
+        }
         reasoner.set_room(self.room_bytes(cx.state));
         reasoner.limit_steps(own_facts::STEP_CHANGES_MAX);
         if !self.reads_replicas() {

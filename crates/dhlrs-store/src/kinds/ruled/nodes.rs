@@ -10,8 +10,7 @@ use dhlrs_bag::{
 };
 use dhlrs_path::Path;
 use dhlrs_rules::{
-    Conclusion, Fields, HaltReason, Halted, Key, PACED_CALLS_MAX, Record, RecordChange,
-    RecordState, Rules, Step,
+    Conclusion, Fields, HaltReason, Halted, Key, Record, RecordChange, RecordState, Rules, Step,
 };
 use dhlrs_wire::status_view::RuleState;
 
@@ -22,10 +21,12 @@ pub(super) const PENDING: &str = "pending";
 pub(super) const HALTED: &str = "halted";
 pub(super) const OLD: &str = "old";
 pub(super) const MISSED: &str = "missed";
+const PACED: &str = "paced";
 /// The bags with records.
-const STATES: [&str; 5] = [WAITING, FIRED, FAILED, PENDING, OLD];
+const STATES: [&str; 6] = [WAITING, FIRED, FAILED, PENDING, OLD, PACED];
 /// The bags that a leader keeps in the strong store too.
-pub(super) const KEPT_BY_LEADER: [&str; 7] = [WAITING, FIRED, FAILED, PENDING, OLD, HALTED, MISSED];
+pub(super) const KEPT_BY_LEADER: [&str; 8] =
+    [WAITING, FIRED, FAILED, PENDING, OLD, PACED, HALTED, MISSED];
 /// The attribute of a record with the answer to its call.
 const ANSWER: &str = "answer";
 /// The attribute of a record that stores the record's time, if the record's value is a string.
@@ -34,6 +35,10 @@ const AT: &str = "at";
 const FUNCTION: &str = "function";
 /// The attribute of a pending call with the key of its match.
 const MATCH: &str = "match";
+/// The attribute of a pending call that identifies its facts.
+const SUBJECT: &str = "subject";
+/// The attribute of a pending call with its position among the store's calls.
+const NUMBER: &str = "number";
 /// The attribute that stores the rate limit of a rule that was halted for exceeding that limit.
 const BRAKE: &str = "brake";
 /// The value of [`BRAKE`] for [`HaltReason::Runaway`].
@@ -142,6 +147,7 @@ impl<'a> Difference<'a> {
             None => ("", Value::Null.into(), Attributes::new()),
             Some(RecordState::Waiting { from }) => (WAITING, time(from), Attributes::new()),
             Some(RecordState::Old { at }) => (OLD, time(at), Attributes::new()),
+            Some(RecordState::Paced { until }) => (PACED, time(until), Attributes::new()),
             Some(RecordState::Fired { at, answer }) => (
                 FIRED,
                 time(at),
@@ -157,11 +163,15 @@ impl<'a> Difference<'a> {
                 from,
                 function,
                 arguments,
+                subject,
+                number,
             }) => {
                 let attributes = attributes([
                     (FUNCTION, Some(function.into())),
                     (MATCH, Some(of.to_string().into())),
                     (AT, Some(from.into())),
+                    (SUBJECT, Some(subject.to_string().into())),
+                    (NUMBER, Some(number.cast_signed().into())),
                 ]);
                 (PENDING, branch(arguments), attributes)
             }
@@ -266,12 +276,6 @@ impl<'a> Difference<'a> {
 pub(super) fn reason(why: &HaltReason) -> String {
     const REMEDY: &str = "join its conditions by a field, and load the text again";
     match why {
-        HaltReason::Flood {
-            reactions_max: PACED_CALLS_MAX,
-        } => format!(
-            "the brake: over {PACED_CALLS_MAX} of its reactions are queued or have just fired. It still derives \
-             conclusions. Check the function that it calls, or raise pace=N. To resume it, remove its entry in `{HALTED}`"
-        ),
         HaltReason::Runaway => format!(
             "its writes of own facts keep causing matches. Give a rule with `again` an end, or add many facts up \
              with `from … take`. To resume it, remove its entry in `{HALTED}`"
@@ -279,7 +283,7 @@ pub(super) fn reason(why: &HaltReason) -> String {
         HaltReason::Flood { reactions_max } => format!(
             "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute. \
              It still derives conclusions. To resume it, remove its entry in `{HALTED}`. To slow rules down instead of \
-             halting them, give the store the option pace=N"
+             halting them, leave out the store's option brake=N"
         ),
         HaltReason::Explosion { matches_max } => {
             format!("it, or a rule that it depends on, holds over {matches_max} matches: {REMEDY}")
@@ -367,6 +371,9 @@ pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
                     let state = match (state, node.stored_value()) {
                         (PENDING, _) => pending(&node)?,
                         (OLD, Some(Value::Timestamp(at))) => RecordState::Old { at: *at },
+                        (PACED, Some(Value::Timestamp(until))) => {
+                            RecordState::Paced { until: *until }
+                        }
                         (WAITING, Some(Value::Timestamp(from))) => {
                             RecordState::Waiting { from: *from }
                         }
@@ -408,8 +415,11 @@ fn pending(node: &BagNode<'_>) -> Option<RecordState> {
         let value = child.stored_value().cloned().unwrap_or_default();
         (Text::new(child.label().as_str()), value)
     });
+    let number = node.attribute(NUMBER).and_then(Value::as_int);
     Some(RecordState::Pending {
         of: text(MATCH)?.parse().ok()?,
+        subject: text(SUBJECT).or(text(MATCH))?.parse().ok()?,
+        number: number.map_or(0, i64::cast_unsigned),
         from: *from,
         function: Text::new(text(FUNCTION)?),
         arguments: arguments.collect(),
