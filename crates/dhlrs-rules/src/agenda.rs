@@ -3,6 +3,7 @@
 mod calls;
 mod choice;
 mod delays;
+mod fact_times;
 mod failures;
 mod losses;
 mod matches;
@@ -74,6 +75,8 @@ pub(crate) struct Agenda {
     pub(crate) is_restore: bool,
     /// Whether a write of these rules or a new rule set causes the changes. A write that it ends is not counted as dropped.
     pub(crate) is_deliberate: bool,
+    /// The times of the facts that have arrived in this revision.
+    pub(crate) fact_times: BTreeSet<Timestamp>,
     /// Whether any rule writes own facts.
     pub(crate) has_own: bool,
     /// Whether no source is a replica, so that no restored match waits for a catch-up.
@@ -143,6 +146,8 @@ pub(crate) struct Manner {
     pub(crate) after_ns: i64,
     /// The delay that a match takes from its facts, instead of `after_ns`.
     pub(crate) after: Option<Expression>,
+    /// The time columns of the facts of a match.
+    pub(crate) times: Vec<Expression>,
     /// Whether the rule's oldest match reacts first, and not its newest.
     pub(crate) is_oldest_first: bool,
     /// Whether the rule creates a missing own fact, or removes one. If its match were skipped, other rules would lack the fact,
@@ -204,6 +209,8 @@ struct Group {
     state: State,
     /// The earliest time at which the match may react.
     from: i64,
+    /// The time of the facts at which the delay ends too. `None`: no fact with a time has arrived during the delay.
+    fact_from: Option<Timestamp>,
     /// The chain of rules that caused the match. `None`: no rule caused it.
     causes: Option<Arc<Vec<Text>>>,
     tries: u32,

@@ -11,7 +11,7 @@ use crate::{
     network::KeyParts,
     syntax::{Comparison, Operator},
     type_mismatch::{Problem, is_mixed},
-    value::{Builtin, Fault, calculate, equal, negative, order},
+    value::{Builtin, Fault, calculate, equal, negative, number_beside, order},
 };
 
 /// An expression whose names are resolved to indices. A field reference consists of the fact's index in the match and
@@ -95,6 +95,11 @@ pub(crate) trait Scope {
     #[inline]
     fn are_same(&self, _a: Field, _b: Field) -> Option<bool> {
         None
+    }
+    /// Whether `<`, `<=`, `>` and `>=` read a numeric string beside a number as a number.
+    #[inline]
+    fn reads_numeric_texts(&self) -> bool {
+        false
     }
     /// Returns the key of the current match, or Null if the scope has no match.
     fn key(&self, _parts: &KeyParts) -> Value {
@@ -341,6 +346,19 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             right = b.as_type_of(a, scope);
             &right
         }
+    };
+    let numbers;
+    let (a, b) = if a.as_text().is_some() != b.as_text().is_some()
+        && !matches!(comparison, Comparison::Equal | Comparison::Unequal)
+        && scope.reads_numeric_texts()
+    {
+        numbers = [number_beside(a, b), number_beside(b, a)];
+        (
+            numbers[0].as_ref().unwrap_or(a),
+            numbers[1].as_ref().unwrap_or(b),
+        )
+    } else {
+        (a, b)
     };
     let operands = [(&sides[0], a), (&sides[1], b)];
     note_if_mixed(operands, scope);

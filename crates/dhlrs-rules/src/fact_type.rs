@@ -1,5 +1,7 @@
 //! A `fact` declaration: the type's name, its fields, and the bag nodes from which its facts are read.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Text, Value};
 use dhlrs_path::{Path, Pattern, StoreName};
 
@@ -12,6 +14,8 @@ pub struct FactType {
     pub(crate) source: Option<Source>,
     pub(crate) key: Vec<usize>,
     pub(crate) fresh_ns: Option<i64>,
+    /// Whether a row of the network has the fact's time after its fields. Only delays read that column.
+    pub(crate) has_time: bool,
 }
 
 /// A field of a type.
@@ -39,6 +43,12 @@ pub enum Origin {
 pub struct Source {
     pub(crate) store: StoreName,
     pub(crate) pattern: Pattern,
+    /// The index of the field that the clause `time` has added.
+    pub(crate) time: Option<usize>,
+    /// The time zone of local times in the field `time`.
+    pub(crate) zone: Option<Text>,
+    /// The indexes of the fields that calls use in their arguments.
+    pub(crate) passed: BTreeSet<usize>,
 }
 
 /// The declared type of a field.
@@ -91,6 +101,12 @@ impl FactType {
         self.fresh_ns
     }
 
+    /// Returns the field that the clause `time` has added. A fact of such a type may have one value after its fields:
+    /// the time of its arrival. Without that value, the fact arrives at the time of its step.
+    pub fn time(&self) -> Option<&FactField> {
+        self.fields.get(self.source.as_ref()?.time?)
+    }
+
     pub(crate) fn field(&self, name: &str) -> Option<usize> {
         self.fields.iter().position(|field| field.name == name)
     }
@@ -122,6 +138,12 @@ impl Source {
     /// Returns the pattern that matches the facts' bag nodes. Each `{name}` in the declaration becomes a `*`.
     pub const fn pattern(&self) -> &Pattern {
         &self.pattern
+    }
+
+    /// Whether a call uses the field with this index, so that the field may hold an object.
+    #[doc(hidden)]
+    pub fn passes(&self, field: usize) -> bool {
+        self.passed.contains(&field)
     }
 }
 

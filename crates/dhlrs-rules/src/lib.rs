@@ -99,9 +99,10 @@ pub use function_options::FunctionOptions;
 pub use functions::Functions;
 pub use key::{Key, ParseKeyError};
 pub use limits::{
-    CATCH_UP_MS_MAX, CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FAILED_CALLS_MAX, FIELDS_MAX,
-    KEY_FIELDS_MAX, LARGE_REGEXES_BYTES_MAX, MATCHES_MAX, MISTAKES_MAX, PACED_CALLS_MAX, PAIRS_MAX,
-    REACTIONS_MAX, REGEX_BYTES_MAX, REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
+    ARGUMENT_BYTES_MAX, CATCH_UP_MS_MAX, CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FAILED_CALLS_MAX,
+    FIELDS_MAX, KEY_FIELDS_MAX, LARGE_REGEXES_BYTES_MAX, MATCHES_MAX, MISTAKES_MAX,
+    PACED_CALLS_MAX, PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX, REGEXES_MAX, RULES_MAX,
+    TEXT_BYTES_MAX, WORD_BYTES_MAX,
 };
 pub use options::Options;
 pub use outline::RuleOutline;
@@ -111,3 +112,4 @@ pub use record::{HaltReason, Halted, Record, RecordChange, RecordState};
 pub use rules::Rules;
 pub use step::{Conclusion, Fields, Step};
 pub use type_mismatch::Misfit;
+pub use value::{argument_of_bag, argument_to_json, is_document};

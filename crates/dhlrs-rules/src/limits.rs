@@ -47,6 +47,9 @@ pub const PAIRS_MAX: u64 = 200_000_000;
 /// The default rate limit of a rule: the maximum number of due matches, and of reactions per minute.
 pub const REACTIONS_MAX: u64 = 1_000;
 
+/// The maximum size in bytes of the JSON of an object or a nested list that a call carries. A larger one is Null.
+pub const ARGUMENT_BYTES_MAX: usize = 256 << 10;
+
 /// The longest time in ms for which the call of a match waits for a replica to catch up.
 pub const CATCH_UP_MS_MAX: u64 = 600_000;
 

@@ -57,6 +57,10 @@ impl Scope for Bound<'_> {
         self.functions
     }
 
+    fn reads_numeric_texts(&self) -> bool {
+        true
+    }
+
     fn fault(&self) {
         self.faults.set(self.faults.get() + 1);
     }

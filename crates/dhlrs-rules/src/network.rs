@@ -14,6 +14,7 @@ mod room;
 mod rows;
 mod split;
 mod table;
+mod times;
 mod view;
 mod window;
 
@@ -33,6 +34,7 @@ pub(crate) use node::{Delta, NodeId, Op};
 pub(crate) use plan::{Planned, row};
 pub(crate) use split::{placed, placed_actions};
 pub(crate) use table::{Slot, Table};
+pub(crate) use times::latest;
 pub(crate) use view::{Tuple, View};
 
 use crate::{FactType, Functions, PAIRS_MAX, expression::Expression, type_mismatch::Faults};
@@ -312,8 +314,11 @@ impl Network {
     /// Returns the labels of a type for which matches emit different conclusions.
     pub(crate) fn contested(&self, node: NodeId) -> Vec<&Text> {
         let node = &self.nodes[node as usize];
-        match &node.state {
-            State::Rows(rows) => rows.contested(&self.tables[node.table as usize]).collect(),
+        let table = &self.tables[node.table as usize];
+        match (&*node.op, &node.state) {
+            (Op::Rows(fact), State::Rows(rows)) => {
+                rows.contested(table, fact.fields.len()).collect()
+            }
             _ => Vec::new(),
         }
     }

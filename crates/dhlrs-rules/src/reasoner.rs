@@ -1,6 +1,7 @@
 //! Conclusions and reactions of rules, kept up to date as facts change.
 
 mod clock;
+mod fact_times;
 mod own_facts;
 mod propagation;
 mod reactions;
@@ -25,7 +26,7 @@ use crate::{
     network::{Network, Planned},
     rules::Then,
     type_mismatch::Problem,
-    value::convert,
+    value::{convert, flat},
 };
 
 /// A rule set, the facts that it reads, and everything derived from them.
@@ -114,7 +115,9 @@ impl Reasoner {
     /// Changes are ignored if their type is undeclared, or is produced by rules.
     pub fn step(&mut self, now: Timestamp, changes: Changes) -> Step {
         self.agenda.is_history |= changes.is_history;
-        let changed = self.advance_before(now, changes.is_restore || !changes.causes.is_empty());
+        let has_cause = changes.is_restore || !changes.causes.is_empty();
+        let mut changed = self.advance_before(now, has_cause);
+        let logs = self.advance_fact_times(&changes, &mut changed);
         self.agenda.is_restore |= changes.is_restore;
         self.agenda.is_deliberate |= changes
             .causes
@@ -125,7 +128,9 @@ impl Reasoner {
             self.revisions.insert(store, revision);
         }
         self.apply(&changes.list);
-        self.finish(changed, &changes.causes)
+        let mut step = self.finish(changed, &changes.causes);
+        step.logs.splice(..0, logs);
+        step
     }
 
     /// Evaluates the same rules from scratch over a different set of facts, without reactions. Returns `None` if the
@@ -243,9 +248,16 @@ impl Reasoner {
             let Some(fact) = self.types.get(&change.fact).filter(|_| is_last) else {
                 continue;
             };
-            let fields = &self.rules.types[*fact].fields;
+            let FactType { fields, source, .. } = &self.rules.types[*fact];
             let mut values = change.values.clone();
+            let time = self.time_of(change, *fact, true);
             for (index, (value, field)) in values.iter_mut().flatten().zip(fields).enumerate() {
+                // Only the fields that calls use may keep a document.
+                if source.as_ref().is_some_and(|source| {
+                    source.time == Some(index) || source.passes(index) && field.kind.has(value)
+                }) {
+                    continue;
+                }
                 *value = convert(std::mem::take(value), field.kind).unwrap_or_else(|| {
                     self.note_misfit(change, (*fact, index), Problem::Conversion(field.kind));
                     Value::Null
@@ -256,6 +268,11 @@ impl Reasoner {
             }
             if let Some(values) = &mut values {
                 values.resize(fields.len().max(1), Value::Null);
+                if let Some((field, time)) = time {
+                    values[field] = time.into();
+                    values.push(time.into());
+                    self.agenda.fact_times.insert(time);
+                }
             }
             self.stamp += 1;
             self.network
@@ -266,5 +283,8 @@ impl Reasoner {
 
 fn fields(fact: &FactType, row: &[Value]) -> Fields {
     let names = fact.fields.iter().map(|field| field.name.clone());
-    names.zip(row.iter().cloned()).collect()
+    let values = row
+        .iter()
+        .map(|value| flat(value).unwrap_or_else(|| value.clone()));
+    names.zip(values).collect()
 }

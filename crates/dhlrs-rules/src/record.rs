@@ -58,6 +58,13 @@ pub enum RecordState {
         /// The time at which the match was found.
         at: Timestamp,
     },
+    /// `waiting`, for a match whose facts have a `time`. The match may react when either time is reached.
+    Timed {
+        /// As in [`Waiting`](Self::Waiting).
+        from: Timestamp,
+        /// The time of the facts from which the match may react.
+        fact_from: Timestamp,
+    },
     /// `paced`: the rule has used a part of its [pace](crate::Reasoner::set_pace). The record belongs to no match.
     Paced {
         /// The time from which the rule has its whole burst again.

@@ -22,6 +22,8 @@ pub(crate) struct FactLine {
     pub(crate) pattern: Option<Word>,
     pub(crate) key: Option<Vec<Word>>,
     pub(crate) fresh: Option<Seconds>,
+    /// The path and the zone of the clause `time`.
+    pub(crate) time: Option<(Word, Option<Word>)>,
 }
 
 #[derive(Debug)]

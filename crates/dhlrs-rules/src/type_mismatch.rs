@@ -7,7 +7,7 @@ use std::{
 
 use dhlrs_bag::{Text, Value, formats::value_to_json};
 
-use crate::{FieldKind, printing::cut};
+use crate::{FieldKind, printing::cut, value::is_document};
 
 /// The maximum size in bytes of a value in an example.
 const VALUE_BYTES_MAX: usize = 100;
@@ -58,6 +58,8 @@ pub(crate) enum Problem {
     Comparison(FieldKind),
     /// The value is the delay of a rule, and is not a duration.
     Delay,
+    /// The value is the time of a fact, and is in no known format.
+    Time,
 }
 
 impl Faults {
@@ -102,6 +104,13 @@ fn example(id: &str, value: &Value, problem: Problem) -> Text {
     let shown = cut(&value_to_json(value), VALUE_BYTES_MAX);
     let (own, at) = (value.type_name(), if id.is_empty() { "" } else { " at " });
     Text::from(match problem {
+        Problem::Time => format!(
+            "{shown}{at}{id} is not a time, so the fact has the time of its arrival; a local time needs a zone, as in \
+             `time \"Time\" in \"Europe/Berlin\"`"
+        ),
+        _ if is_document(value) => {
+            format!("the object{at}{id} can only be passed to a call, and counts as null here")
+        }
         Problem::Conversion(kind) => format!(
             "the {own} {shown}{at}{id} cannot be converted to {}, and counts as null",
             kind.name()

@@ -107,14 +107,15 @@ fn values_of_no_use_are_counted_logged_once_and_shown_as_they_are_stored() {
     let world = World::new();
     world.file("cold.rules", COLD);
     let node = lab(&world);
-    let fridges = r#"{"f1":{"stock":"2","seen":"yesterday"},"f2":{"stock":"9","seen":"never"}}"#;
+    let fridges =
+        r#"{"f1":{"stock":"few","seen":"yesterday"},"f2":{"stock":"many","seen":"never"}}"#;
     world.file("fridges.json", fridges);
     node.dhlrs(&world, &["import", "//lab/fridges", "fridges.json"])
         .ok();
     let status = rules(&world, &node, &["status", "//watch"]).ok();
     for expected in [
         "Fridge.seen, 2 times: the text \"yesterday\" at fridges.f1 cannot be converted to timestamp",
-        "Fridge.stock, 2 times: the text \"2\" at fridges.f1 is compared with a value of type int",
+        "Fridge.stock, 2 times: the text \"few\" at fridges.f1 is compared with a value of type int",
     ] {
         assert!(status.contains(expected), "{status}");
     }

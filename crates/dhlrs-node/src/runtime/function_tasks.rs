@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::Value;
-use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::formats::text_to_json;
 use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
-use dhlrs_rules::{Fields, FunctionOptions, Outcome};
+use dhlrs_rules::{Fields, FunctionOptions, Outcome, argument_to_json};
 use dhlrs_store::ErrandId;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
@@ -48,7 +48,7 @@ pub(crate) struct Function {
 }
 
 impl FunctionCall {
-    /// The value of an argument.
+    /// The value of an argument. An object or a nested list is opaque here: read it from [`to_json`](Self::to_json).
     #[must_use]
     pub fn argument(&self, name: &str) -> Option<&Value> {
         let found = self.arguments.iter().find(|(known, _)| known == name);
@@ -81,7 +81,7 @@ impl FunctionCall {
             text.push(',');
             text.push_str(&text_to_json(name));
             text.push(':');
-            text.push_str(&value_to_json(value));
+            text.push_str(&argument_to_json(value));
         }
         text.push('}');
         text

@@ -82,6 +82,8 @@ impl Agenda {
         for (_, key) in std::mem::take(&mut self.timers) {
             if let Some(group) = self.groups.get_mut(&key) {
                 shift(&mut group.from);
+                // The times of facts may be arrivals, which jump with the clock.
+                group.fact_from = None;
             }
             self.schedule(now, key);
         }

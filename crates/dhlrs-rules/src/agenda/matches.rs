@@ -261,6 +261,8 @@ impl Agenda {
         group.matches.push(index);
         if group.state == State::Due {
             self.queue(now, rule, index);
+        } else if group.state == State::Waiting {
+            self.follow_fact_time(now, key, slots);
         }
     }
 
@@ -332,8 +334,13 @@ impl Agenda {
             .or_else(|| self.unknown.remove(&key))
         {
             group.has_record = true;
+            if let RecordState::Timed { fact_from, .. } = record.state {
+                group.fact_from = Some(fact_from);
+            }
             match record.state {
-                RecordState::Waiting { from } | RecordState::Pending { from, .. } => {
+                RecordState::Waiting { from }
+                | RecordState::Timed { from, .. }
+                | RecordState::Pending { from, .. } => {
                     group.from = from.as_ns();
                     if self.outbox.get(record_key(key, from)).is_some() {
                         group.state = State::Running;
@@ -486,6 +493,7 @@ impl Group {
             matches: SmallVec::new(),
             state: State::Due,
             from,
+            fact_from: None,
             causes: None,
             tries: 0,
             failing_since: None,
@@ -505,6 +513,12 @@ impl Group {
     ) {
         if has_record {
             self.has_record = true;
+            let state = match (state, self.fact_from) {
+                (RecordState::Waiting { from }, Some(fact_from)) => {
+                    RecordState::Timed { from, fact_from }
+                }
+                (state, _) => state,
+            };
             changes.insert((rule.clone(), key), Some(state));
         }
     }

@@ -7,7 +7,7 @@ use std::{
     fmt,
 };
 
-use dhlrs_bag::{Text, Timestamp, formats::value_to_json};
+use dhlrs_bag::{Text, Timestamp};
 
 use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
 use crate::{Fields, FunctionOptions, Key};
@@ -436,7 +436,8 @@ pub(crate) struct Spelled<'a>(pub(crate) &'a str, pub(crate) &'a Fields);
 impl fmt::Display for Spelled<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let arguments = self.1.iter();
-        let arguments = arguments.map(|(name, value)| format!("{name}: {}", value_to_json(value)));
+        let arguments =
+            arguments.map(|(name, value)| format!("{name}: {}", crate::argument_to_json(value)));
         write!(
             f,
             "{}({})",

@@ -103,6 +103,7 @@ impl Agenda {
         self.is_restore = false;
         self.is_deliberate = false;
         self.efforts.clear();
+        self.fact_times.clear();
         self.release_few_old(now);
     }
 }

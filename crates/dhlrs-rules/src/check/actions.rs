@@ -352,7 +352,16 @@ impl Checker<'_> {
                     format_args!("\"{}\" is already in use; choose another name", name.text);
                 return self.wrong(MistakeKind::Name, name.at, message);
             }
-            arguments.push((Text::new(&name.text), self.expression(node, &own)?.0));
+            let (argument, _) = self.expression(node, &own)?;
+            argument.visit(&mut |part| {
+                if let Expression::Field(field) = part
+                    && let Some(fact) = self.types.get_mut(field.table as usize)
+                    && let Some(source) = &mut fact.source
+                {
+                    source.passed.insert(field.index as usize);
+                }
+            });
+            arguments.push((Text::new(&name.text), argument));
         }
         let into = match into {
             Some(tree) if self.how == Use::Alone => {

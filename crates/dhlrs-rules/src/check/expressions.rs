@@ -10,7 +10,7 @@ use crate::{
     limits::SMALL_REGEX_BYTES_MAX,
     rules::{Condition, Holds, MatchedFact, Test},
     syntax::{Comparison, Node, Operator, Tree, Word},
-    value::{Builtin, Fallback, is_zone},
+    value::{Builtin, Fallback, convert, is_zone},
 };
 
 /// The names that are in scope for an expression.
@@ -25,6 +25,13 @@ pub(super) struct Names<'a> {
 }
 
 type Typed = (Expression, FieldKind);
+
+/// The end of the message for an unknown time zone.
+pub(super) const ZONE_NAMES: &str = if cfg!(feature = "time-zones") {
+    "or a name like \"Europe/Berlin\""
+} else {
+    "or turn on the feature `time-zones` for names"
+};
 
 /// A flag bit in a table number, marking a field as produced by a `from` condition.
 pub(crate) const GROUPS: u32 = 1 << 31;
@@ -307,12 +314,8 @@ impl Checker<'_> {
         if is_zone(zone) || self.unknown_zones.len() >= MISTAKES_MAX {
             return;
         }
-        let remedy = match cfg!(feature = "time-zones") {
-            true => "or a name like \"Europe/Berlin\"",
-            false => "or turn on the feature `time-zones` for names",
-        };
         let message = format!(
-            "there is no time zone {zone:?}, so this is always null; write an offset like \"+02:00\", {remedy}"
+            "there is no time zone {zone:?}, so this is always null; write an offset like \"+02:00\", {ZONE_NAMES}"
         );
         let [mistake, warning] = [MistakeKind::Name, MistakeKind::Warning];
         self.unknown_zones
@@ -461,7 +464,15 @@ impl Checker<'_> {
                 let (right, kind) = self.compared(b, names)?;
                 right_kind = kind;
                 let message = never(left_kind, kind);
-                (right, (!left_kind.meets(kind)).then_some(message))
+                let is_read = |text: &Expression, text_kind, other: FieldKind| {
+                    let is_word = matches!(text, Expression::Value(text) if convert(text.clone(), FieldKind::Number).is_none());
+                    text_kind == FieldKind::Text && other.is_number() && !is_word
+                };
+                let reads_number = !self.is_formula
+                    && !matches!(comparison, Comparison::Equal | Comparison::Unequal)
+                    && (is_read(&left, left_kind, kind) || is_read(&right, kind, left_kind));
+                let fits = left_kind.meets(kind) || reads_number;
+                (right, (!fits).then_some(message))
             }
         };
         let null = Expression::Value(Value::Null);

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use dhlrs_bag::Text;
 use dhlrs_path::{Path, Pattern, PatternStep, StoreName};
 
-use super::{Checked, Checker, Use, list};
+use super::{Checked, Checker, Use, expressions::ZONE_NAMES, list};
 use crate::{
     FIELDS_MAX, FactField, FactType, FieldKind, KEY_FIELDS_MAX, MistakeKind, Origin, Source,
     WORD_BYTES_MAX,
     syntax::{FactLine, FieldTree, Word},
     tokens::{Spelled, tokens},
+    value::is_zone,
 };
 
 /// The built-in type whose only fact contains the current time, to the minute.
@@ -40,6 +41,7 @@ impl Checker<'_> {
             source: None,
             key: Vec::new(),
             fresh_ns: None,
+            has_time: false,
         });
         self.clock = Some(index);
         Some(first)
@@ -112,7 +114,11 @@ impl Checker<'_> {
             source,
             key: Vec::new(),
             fresh_ns: line.fresh.map(|fresh| fresh.ns),
+            has_time: line.time.is_some(),
         };
+        if let Some((path, zone)) = &line.time {
+            self.add_time(&mut fact, path, zone.as_ref())?;
+        }
         for name in line.key.iter().flatten() {
             if is_read {
                 let message = "a fact with `at` is identified by its path; leave out `key`";
@@ -137,6 +143,33 @@ impl Checker<'_> {
             return self.wrong(MistakeKind::Place, fresh.at, message);
         }
         Ok(fact)
+    }
+
+    fn add_time(&self, fact: &mut FactType, path: &Word, zone: Option<&Word>) -> Checked<()> {
+        if fact.field("time").is_some() {
+            let message =
+                "`time` adds the field \"time\"; remove or rename the other field of that name";
+            return self.wrong(MistakeKind::Name, path.at, message);
+        }
+        let Some(source) = &mut fact.source else {
+            let message = "`time` applies only to facts that are read from a store, and conclusions inherit it; add `at`, or remove `time`";
+            return self.wrong(MistakeKind::Place, path.at, message);
+        };
+        if let Some(zone) = zone.filter(|zone| !is_zone(&zone.text)) {
+            let message = format_args!(
+                "there is no time zone {:?}; write an offset like \"+02:00\", {ZONE_NAMES}",
+                zone.text
+            );
+            return self.wrong(MistakeKind::Name, zone.at, message);
+        }
+        source.time = Some(fact.fields.len());
+        source.zone = zone.map(|zone| Text::new(&zone.text));
+        fact.fields.push(FactField {
+            name: Text::new("time"),
+            kind: FieldKind::Timestamp,
+            origin: Origin::Path(self.place_of_value(path)?),
+        });
+        Ok(())
     }
 
     fn field(&self, field: &FieldTree, is_read: bool) -> Checked<FactField> {
@@ -280,6 +313,12 @@ impl Checker<'_> {
         }
         let pattern = Pattern::parse(&texts.join("."))
             .map_err(|cause| syntax(&format_args!("invalid pattern: {cause}; {example}")))?;
-        Ok(Source { store, pattern })
+        Ok(Source {
+            store,
+            pattern,
+            time: None,
+            zone: None,
+            passed: BTreeSet::new(),
+        })
     }
 }

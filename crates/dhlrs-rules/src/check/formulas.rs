@@ -32,6 +32,7 @@ pub(crate) fn check(
         source: None,
         key: Vec::new(),
         fresh_ns: None,
+        has_time: false,
     });
     let names = Names {
         places: &[],

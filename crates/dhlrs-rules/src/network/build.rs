@@ -29,7 +29,7 @@ impl Network {
             .find(|(_, side)| *side == Side::Left)
             .map_or(0, |(input, _)| width_of(input));
         let left = || State::Left(Box::new(Memory::new(left_width)));
-        let own_table = |fact: &FactType| Some(fact.fields.len());
+        let own_table = |fact: &FactType| Some(fact.fields.len() + usize::from(fact.has_time));
         let (width, state, own) = match &op {
             Op::Start => (1, State::Empty, Some(1)),
             Op::Facts(fact) => (1, State::Facts(HashTable::new()), own_table(fact)),

@@ -10,6 +10,7 @@ use super::{
     key_parts::key_parts,
     node::{Grouping, NodeId, Op, Pair},
     split::{Split, has_now, placed},
+    times::{latest, time_columns, timed_types},
 };
 use crate::{
     FactField, FactType, FieldKind, HaltReason, Origin, Rules,
@@ -36,6 +37,8 @@ pub(crate) struct PlannedRule {
     pub(crate) ends: Vec<NodeId>,
     /// The table of the fact at each position of a match.
     pub(crate) tables: Vec<u32>,
+    /// The time columns of the facts of a match.
+    pub(crate) times: Vec<Expression>,
     pub(crate) key: Option<Arc<KeyParts>>,
     /// The network node that holds the results of the rule's function calls. `None`: the rule derives no conclusions
     /// from the results.
@@ -50,10 +53,12 @@ pub(super) struct Context<'a> {
     pub(super) types: &'a [NodeId],
     /// The types that rules derive.
     pub(super) made: BTreeSet<usize>,
+    /// The types whose rows have a time.
+    pub(super) timed: BTreeSet<usize>,
     pub(super) store: [u8; 16],
 }
 
-/// Builds the conclusion row for a match, converting the values to the fields' types.
+/// Builds the conclusion row for a match, converting the values to the fields' types. Further values are time columns.
 pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> Vec<Value> {
     let mut row: Vec<Value> = Vec::with_capacity(values.len());
     for (value, field) in values.iter().zip(&fact.fields) {
@@ -61,6 +66,10 @@ pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> 
             tuple.misfit(value, &value.value(tuple), Problem::Conversion(field.kind));
             Value::Null
         }));
+    }
+    if fact.has_time {
+        let time = latest(&values[fact.fields.len()..], tuple);
+        row.push(time.map_or(Value::Null, Value::Timestamp));
     }
     if row.is_empty() {
         row.push(Value::Null);
@@ -80,11 +89,13 @@ impl Network {
             }
         }
         let made = made_types(rules);
+        let timed = timed_types(rules);
         let mut types = Vec::new();
         for (index, fact) in rules.types.iter().enumerate() {
             let mut fact = fact.clone();
             // The freshness limit of a source does not affect the network.
             fact.fresh_ns = None;
+            fact.has_time = timed.contains(&index);
             let op = match made.contains(&index) {
                 true => Op::Rows(fact),
                 false => Op::Facts(fact),
@@ -95,6 +106,7 @@ impl Network {
             rules,
             types: &types,
             made,
+            timed,
             store,
         };
         let planned = rules.rules.iter().map(|rule| self.rule(&context, rule));
@@ -132,6 +144,7 @@ impl Network {
         let mut planned = PlannedRule {
             conditions,
             ends: Vec::new(),
+            times: time_columns(context.rules, &context.timed, rule, &tables),
             tables,
             key: None,
             answers: None,
@@ -140,7 +153,7 @@ impl Network {
         match &rule.then {
             Then::Emit(rows) => {
                 for row in rows {
-                    let end = self.conclude(row, input, &planned.tables, types, None);
+                    let end = self.conclude(row, input, &planned, types, None);
                     planned.ends.push(end);
                 }
             }
@@ -174,7 +187,7 @@ impl Network {
                     }));
                     planned.answers = Some(answers);
                     let answer = Some((&answer, table));
-                    let end = self.conclude(row, joined, &planned.tables, types, answer);
+                    let end = self.conclude(row, joined, &planned, types, answer);
                     planned.ends.push(end);
                 }
             }
@@ -322,10 +335,11 @@ impl Network {
         &mut self,
         row: &Row,
         input: NodeId,
-        tables: &[u32],
+        planned: &PlannedRule,
         types: &[NodeId],
         answer: Option<(&FactType, u32)>,
     ) -> NodeId {
+        let tables = &planned.tables;
         let place = tables.len() as u32;
         let answer_field = |part: &Expression| {
             let (Expression::Answer(name), Some((fact, table))) = (part, answer) else {
@@ -345,7 +359,7 @@ impl Network {
         self.node(Op::Conclude {
             input,
             rows: types[row.fact],
-            values: values.collect(),
+            values: values.chain(planned.times.iter().cloned()).collect(),
         })
     }
 }
@@ -384,5 +398,6 @@ fn answer_type(rule: &Text, row: &Row) -> FactType {
         source: None,
         key: Vec::new(),
         fresh_ns: None,
+        has_time: false,
     }
 }

@@ -21,7 +21,7 @@ pub(crate) struct Rows {
     by_row: HashTable<Slot>,
     /// The number of supporting matches of each row, indexed by table slot.
     supports: Vec<u32>,
-    /// The competing rows, keyed by label. Used only for types that declare a key.
+    /// The competing rows, keyed by label. Used only for types that declare a key, or have a time.
     keys: HashMap<Text, Key, FixedState>,
     /// Rows with numbers in their key, grouped by canonical key. Only the greatest row of each entry competes in
     /// `keys`. `2` and `2.0` are the same key, but each keeps its label because stored reactions refer to the label.
@@ -45,14 +45,19 @@ struct Key {
 struct Rivals(SmallVec<Slot, 2>);
 
 impl Rows {
-    /// Returns the labels that have several rows, in no fixed order.
-    pub(crate) fn contested<'a>(&'a self, table: &'a Table) -> impl Iterator<Item = &'a Text> {
+    /// Returns the labels whose rows differ in their first `fields` values, in no fixed order.
+    pub(crate) fn contested<'a>(
+        &'a self,
+        table: &'a Table,
+        fields: usize,
+    ) -> impl Iterator<Item = &'a Text> {
+        let values = move |slot: &Slot| &table.values(*slot)[..fields];
         let all = self
             .keys
             .values()
             .map(|key| &key.rows)
             .chain(self.numbered.values());
-        all.filter(|rivals| rivals.0.len() > 1)
+        all.filter(move |rivals| rivals.0.first().map(values) != rivals.0.last().map(values))
             .filter_map(|rivals| Some(table.id(rivals.greatest()?)))
     }
 
@@ -68,7 +73,7 @@ impl Rows {
         touched.sort_unstable();
         touched.dedup();
         let mut out = Delta::default();
-        if fact.key.is_empty() {
+        if !competes(fact) {
             for slot in touched {
                 let is_there =
                     self.supports[slot as usize] > 0 || self.is_frozen && table.is_present(slot);
@@ -111,9 +116,10 @@ impl Rows {
             return Some(slot);
         }
         let slot = found.unwrap_or_else(|| {
-            let id = match fact.key.is_empty() {
-                true => Text::default(),
-                false => label(fact, row),
+            let id = if competes(fact) {
+                label(fact, row)
+            } else {
+                Text::default()
             };
             let slot = table.add(id, row.iter().cloned());
             let hasher = |slot: &Slot| FixedState::with_seed(0).hash_one(table.values(*slot));
@@ -284,6 +290,11 @@ impl Rivals {
     fn greatest(&self) -> Option<Slot> {
         self.0.last().copied()
     }
+}
+
+// Whether several rows of a type can have one label. Of rows that differ only in their time, the latest wins.
+const fn competes(fact: &FactType) -> bool {
+    !fact.key.is_empty() || fact.has_time
 }
 
 // Whether an equal value can have a different label, as with `2` and `2.0`.

@@ -104,6 +104,10 @@ impl Scope for Tuple<'_> {
         Value::from(parts.key(self, &mut Vec::new()).to_string())
     }
 
+    fn reads_numeric_texts(&self) -> bool {
+        true
+    }
+
     fn fault(&self) {
         let nulls = &self.view.faults.nulls;
         nulls.set(nulls.get() + 1);

@@ -7,7 +7,7 @@ use crate::{
     expression::{Expression, Field, Scope},
     syntax::{Comparison, Operator},
     type_mismatch::Problem,
-    value::{ns_of_seconds, order},
+    value::{ns_of_seconds, number_beside, order},
 };
 
 /// A half-open time interval in ns. The limits of `i128` mean unbounded.
@@ -78,6 +78,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
             (equal, equal + 1)
         }
         Shift::Difference => {
+            let other = number_beside(&other, &Value::Decimal(0_i64.into())).unwrap_or(other);
             // A number of seconds can only be compared with a number that is not NaN.
             if order(&other, &Value::Int(0)).is_none() {
                 return NEVER;
@@ -166,6 +167,10 @@ impl<S: Scope> Scope for At<'_, S> {
 
     fn functions(&self) -> &Functions {
         self.0.functions()
+    }
+
+    fn reads_numeric_texts(&self) -> bool {
+        true
     }
 
     fn fault(&self) {}

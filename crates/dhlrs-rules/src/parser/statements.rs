@@ -32,6 +32,7 @@ impl Parser<'_> {
             pattern: None,
             key: None,
             fresh: None,
+            time: None,
         };
         loop {
             let at = self.at();
@@ -44,6 +45,10 @@ impl Parser<'_> {
             } else if self.take_word("fresh") {
                 let fresh = self.duration()?;
                 fact.fresh.replace(fresh).is_none()
+            } else if self.take_word("time") {
+                let path = self.string("the path of the time")?;
+                let zone = self.take_word("in").then(|| self.string("a time zone"));
+                fact.time.replace((path, zone.transpose()?)).is_none()
             } else {
                 return Ok(fact);
             };

@@ -73,6 +73,7 @@ impl Reasoner {
                 .after
                 .as_ref()
                 .map(|after| placed(after, &self.planned.rules[order].tables, None)),
+            times: self.planned.rules[order].times.clone(),
             is_oldest_first: !self.rules.is_alone,
             is_never_skipped: target == Target::Own
                 && (rule.fills_absence()

@@ -54,6 +54,23 @@ impl Reasoner {
         warnings
     }
 
+    /// Returns a warning for each `fact` line whose pattern matches no bag node.
+    #[must_use]
+    pub fn pattern_warnings(&self) -> Vec<String> {
+        let types = self.rules.types.iter().zip(&self.planned.types);
+        let warnings = types.filter_map(|(fact, node)| {
+            let source = fact.source()?;
+            let table = &self.network.tables[self.network.table_of(*node) as usize];
+            table.present().next().is_none().then(|| {
+                format!(
+                    "there is no {}, because nothing matches {}/{}",
+                    fact.name, source.store, source.pattern
+                )
+            })
+        });
+        warnings.collect()
+    }
+
     pub(super) fn report_misfits(&mut self) {
         for (site, counted) in self.network.faults.misfits.borrow_mut().iter_mut() {
             if !std::mem::replace(&mut counted.is_reported, true) {

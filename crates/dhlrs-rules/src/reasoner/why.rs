@@ -147,9 +147,8 @@ impl Reasoner {
     fn support(&self, place: &Text, matches: &mut BTreeMap<NodeId, Vec<Slot>>) -> Option<Support> {
         let (name, own_label) = place.split_once('.')?;
         let index = *self.types.get(name)?;
-        let fact = &self.rules.types[index];
         let node = self.planned.types[index];
-        self.network.made_type(node)?;
+        let fact = self.network.made_type(node)?;
         let table = &self.network.tables[self.network.table_of(node) as usize];
         let slot = table
             .present()

@@ -52,9 +52,9 @@ pub(crate) fn negative(value: &Value) -> Result<Value, Fault> {
 }
 
 fn joined(a: &Value, b: &Value) -> Value {
-    let text = |value: &Value| match value {
+    let text = |value: &Value| match super::flat(value).as_ref().unwrap_or(value) {
         Value::Null => String::new(),
-        _ => value.to_string(),
+        value => value.to_string(),
     };
     Value::from(text(a) + &text(b))
 }

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Timestamp, Value};
 
-const NS_PER_S: i64 = 1_000_000_000;
+pub(super) const NS_PER_S: i64 = 1_000_000_000;
 const NS_PER_DAY: i64 = 86_400 * NS_PER_S;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -48,6 +48,19 @@ impl Part {
 
 pub(crate) fn is_zone(zone: &str) -> bool {
     offset_seconds(zone, Timestamp::from_ns(0)).is_some()
+}
+
+/// Returns the instant of a local time, which is given as if it were UTC. A time that occurs twice is the later instant,
+/// unless that is after `latest`. `None`: the zone skips this time.
+pub(super) fn instant(local: Timestamp, zone: &str, latest: Timestamp) -> Option<Timestamp> {
+    let with_offset_at = |shift_ns: i64| {
+        let near = Timestamp::from_ns(local.as_ns().checked_add(shift_ns)?);
+        let offset = offset_seconds(zone, near)?;
+        let at = Timestamp::from_ns(local.as_ns().checked_sub(offset * NS_PER_S)?);
+        (offset_seconds(zone, at)? == offset).then_some(at)
+    };
+    let [earlier, later] = [-NS_PER_DAY, NS_PER_DAY].map(with_offset_at);
+    later.filter(|at| *at <= latest).or(earlier).or(later)
 }
 
 // Returns a time zone's offset from UTC at a given instant, in seconds.

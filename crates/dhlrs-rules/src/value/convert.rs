@@ -8,11 +8,18 @@ use dhlrs_bag::{
     formats::{JsonToken, JsonTokens, number_from_json},
 };
 
-use super::exact::equal_int;
+use super::{
+    document::{flat, is_document},
+    exact::equal_int,
+};
 use crate::FieldKind;
 
-/// Converts a value to `kind`; `None` if that is impossible. Null stays Null.
+/// Converts a value to `kind`; `None` if that is impossible. Null stays Null. A document fits no kind.
 pub(crate) fn convert(value: Value, kind: FieldKind) -> Option<Value> {
+    if is_document(&value) {
+        return None;
+    }
+    let value = flat(&value).unwrap_or(value);
     if value.is_null() || kind.has(&value) {
         return Some(value);
     }
@@ -45,6 +52,19 @@ pub(crate) fn convert(value: Value, kind: FieldKind) -> Option<Value> {
     }
 }
 
+/// Reads a string as a number, to compare it with `other`. `None`: the string is not numeric, or `other` is no number.
+pub(crate) fn number_beside(text: &Value, other: &Value) -> Option<Value> {
+    let text = text.as_text()?.trim_ascii();
+    match other {
+        // The float 0.1 is greater than the decimal 0.1.
+        Value::Decimal(_) if let Ok(exact) = Decimal::from_scientific(text) => {
+            Some(Value::Decimal(exact))
+        }
+        Value::Int(_) | Value::Float(_) | Value::Decimal(_) => number(text),
+        _ => None,
+    }
+}
+
 fn int(text: &str) -> Option<i64> {
     let with_point = || equal_int(&Value::Decimal(Decimal::from_scientific(text).ok()?));
     text.parse().ok().or_else(with_point)
@@ -68,7 +88,7 @@ fn finite(text: &str) -> Option<Value> {
 }
 
 // Parses an RFC 3339 timestamp. Also accepts the short offsets of ISO 8601, such as `+07` and `+0300`.
-fn timestamp(text: &str) -> Option<Timestamp> {
+pub(super) fn timestamp(text: &str) -> Option<Timestamp> {
     text.parse().ok().or_else(|| {
         let sign = text.rfind(['+', '-'])?;
         let (to_hours, minutes) = text.split_at_checked(sign + "+07".len())?;

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use dhlrs_bag::Value;
-use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::formats::text_to_json;
 use dhlrs_rules::FunctionOptions;
 use dhlrs_transport::{OutgoingMessage, Registry, TransportErrorKind, TransportUrl};
 
@@ -132,7 +132,11 @@ impl Commands {
                 Err("the argument `payload` is null".to_owned())
             }
             [(name, Value::Text(text))] if name == PAYLOAD => Ok(text.as_bytes().to_vec()),
-            [(name, Value::Bytes(bytes))] if name == PAYLOAD => Ok(bytes.as_slice().to_vec()),
+            [(name, value @ Value::Bytes(bytes))]
+                if name == PAYLOAD && !dhlrs_rules::is_document(value) =>
+            {
+                Ok(bytes.as_slice().to_vec())
+            }
             [(name, value)] if name == PAYLOAD => Ok(plain_json(value).into()),
             _ => {
                 let fields = rest
@@ -153,9 +157,22 @@ fn placeholder(level: &str) -> Option<&str> {
 
 /// Devices do not know typed JSON.
 fn plain_json(value: &Value) -> String {
-    match value {
-        Value::Decimal(number) => number.to_string(),
-        Value::Timestamp(time) => text_to_json(&time.to_string()),
-        other => value_to_json(other),
+    let json = untagged(&dhlrs_rules::argument_to_json(value), r#"{"$dec":""#, "");
+    untagged(&json, r#"{"$dt":""#, "\"")
+}
+
+/// Replaces each typed value that begins with `tag` by its text between `quote`s. No JSON string contains a tag, because
+/// its quotes are escaped.
+fn untagged(json: &str, tag: &str, quote: &str) -> String {
+    let mut parts = json.split(tag);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('"') {
+            Some((text, rest)) if rest.starts_with('}') => {
+                plain.extend([quote, text, quote, &rest[1..]]);
+            }
+            _ => plain.extend([tag, part]),
+        }
     }
+    plain
 }

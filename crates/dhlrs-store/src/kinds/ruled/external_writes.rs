@@ -31,7 +31,23 @@ impl Ruled {
         }
         let edits = intent.edits.iter();
         let happened = edits.map(|edit| self.judge(cx, &edit.edit));
-        let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
+        let happened: Result<Vec<Happened>, Refusal> = happened.collect();
+        let sets_text =
+            |edit: &Edit| matches!(edit, Edit::Set { path, .. } if path.as_str() == RULES_NODE);
+        if intent.edits.iter().any(|edit| sets_text(&edit.edit)) {
+            match &happened {
+                Ok(_) => self.refused_text = None,
+                // A client sees its refusal, but nobody waits for the answer to a forward.
+                Err(refusal) if !intent.cause.is_empty() => {
+                    self.refused_text = Some(format!(
+                        "the forwarded rules were refused, and the earlier rules stay in effect: {}",
+                        refusal.message()
+                    ));
+                }
+                Err(_) => {}
+            }
+        }
+        let happened = happened?;
         let ordered = owned::order(cx.state, intent, revision, room)?;
         if let Some(leading) = &mut self.leading {
             leading.keep(&intent.edits, &self.own);

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, List, Snapshot, Text, Value, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules};
+use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules, argument_of_bag};
 use dhlrs_wire::status_view::MismatchView;
 
 use crate::kinds::ruled::sources::{Seen, Sources};
 use crate::port::Revised;
 use crate::serving::forward::translate::regions;
-use crate::serving::records::{Paths, Recorded};
+use crate::serving::records::{Paths, Recorded, STAMP};
 
 /// The nodes that are facts of one type.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl Facts {
     /// Returns the values of the fact at a path. `None`: there is no node.
     pub(super) fn values(&self, tree: &Snapshot, path: &Path<'_>) -> Option<Vec<Value>> {
         let node = tree.stored_node(path)?;
-        let value = |field: &FactField| match field.origin() {
+        let value = |(index, field): (usize, &FactField)| match field.origin() {
             Origin::Step(step) => match path.steps().nth(*step) {
                 Some(Step::Label(label) | Step::Displaced { label, .. }) => {
                     Value::Text(Text::new(&label))
@@ -69,18 +69,36 @@ impl Facts {
                     None => node
                         .stored_value()
                         .cloned()
-                        .or_else(|| self.list_or_mismatch(field, node)),
+                        .or_else(|| self.bag_or_mismatch(index, field, node)),
                 });
                 found.or_else(scalar_item).unwrap_or_default()
             }
             _ => Value::Null,
         };
-        let fields = self.fact.fields().iter();
-        Some(fields.map(value).collect())
+        let values = self.fact.fields().iter().enumerate().map(value);
+        Some(values.chain(self.arrival(node)).collect())
     }
 
-    fn list_or_mismatch(&self, field: &FactField, bag: BagNode<'_>) -> Option<Value> {
-        let list = as_list(bag);
+    /// Returns the stamp of a fact that has a `time`. The fact may have been written whole, or field by field.
+    fn arrival(&self, fact: BagNode<'_>) -> Option<Value> {
+        let Origin::Path(time) = self.fact.time()?.origin() else {
+            return None;
+        };
+        let nodes = std::iter::once(fact).chain(fact.stored_node(time));
+        let stamps = nodes.filter_map(|node| match node.attribute(STAMP)? {
+            Value::Timestamp(stamp) => Some(*stamp),
+            _ => None,
+        });
+        stamps.max().map(Value::Timestamp)
+    }
+
+    fn bag_or_mismatch(&self, index: usize, field: &FactField, bag: BagNode<'_>) -> Option<Value> {
+        let argument = self
+            .fact
+            .source()?
+            .passes(index)
+            .then(|| argument_of_bag(bag));
+        let list = argument.flatten().or_else(|| as_list(bag));
         if list.is_none() && !bag.is_empty() {
             self.bags
                 .borrow_mut()

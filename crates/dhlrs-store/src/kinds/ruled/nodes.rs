@@ -31,6 +31,8 @@ pub(super) const KEPT_BY_LEADER: [&str; 8] =
 const ANSWER: &str = "answer";
 /// The attribute of a record that stores the record's time, if the record's value is a string.
 const AT: &str = "at";
+/// The attribute of a waiting match with the time of its facts at which its delay ends.
+const FACT_FROM: &str = "time";
 /// The attribute of a pending call with the name of its function.
 const FUNCTION: &str = "function";
 /// The attribute of a pending call with the key of its match.
@@ -146,6 +148,11 @@ impl<'a> Difference<'a> {
         let (now, value, attributes) = match state {
             None => ("", Value::Null.into(), Attributes::new()),
             Some(RecordState::Waiting { from }) => (WAITING, time(from), Attributes::new()),
+            Some(RecordState::Timed { from, fact_from }) => (
+                WAITING,
+                time(from),
+                attributes([(FACT_FROM, Some(fact_from.into()))]),
+            ),
             Some(RecordState::Old { at }) => (OLD, time(at), Attributes::new()),
             Some(RecordState::Paced { until }) => (PACED, time(until), Attributes::new()),
             Some(RecordState::Fired { at, answer }) => (
@@ -374,9 +381,13 @@ pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
                         (PACED, Some(Value::Timestamp(until))) => {
                             RecordState::Paced { until: *until }
                         }
-                        (WAITING, Some(Value::Timestamp(from))) => {
-                            RecordState::Waiting { from: *from }
-                        }
+                        (WAITING, Some(&Value::Timestamp(from))) => match node.attribute(FACT_FROM)
+                        {
+                            Some(&Value::Timestamp(fact_from)) => {
+                                RecordState::Timed { from, fact_from }
+                            }
+                            _ => RecordState::Waiting { from },
+                        },
                         (FIRED, Some(Value::Timestamp(at))) => RecordState::Fired {
                             at: *at,
                             answer: match node.attribute(ANSWER) {

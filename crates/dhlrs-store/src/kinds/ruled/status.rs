@@ -83,7 +83,12 @@ impl Ruled {
             reacts_at: reacts_at.map(ToString::to_string),
             node: reacts_at.map(|_| state.config.node.to_string()),
             problems,
-            warnings: [self.warnings.clone(), reasoner.fact_warnings()].concat(),
+            warnings: [
+                self.warnings.clone(),
+                reasoner.fact_warnings(),
+                reasoner.pattern_warnings(),
+            ]
+            .concat(),
             catching_up: self.is_catching_up(),
             faults: reasoner.faults(),
             misfits: misfits
@@ -184,6 +189,7 @@ impl Ruled {
                 "rule {rule} has reached its rate limit (pace=N), and {due} of its reactions are waiting"
             ));
         }
+        problems.extend(self.refused_text.clone());
         problems.extend(self.sources.problem());
         problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
         problems
