@@ -16,6 +16,8 @@ pub struct RuleOutline {
     pub reads: Vec<usize>,
     /// The types of the conditions with `not`.
     pub negates: Vec<usize>,
+    /// The types of the conditions with `from`.
+    pub aggregates: Vec<usize>,
     /// The types of `emit` and `into`.
     pub makes: Vec<usize>,
     /// Whether the rule writes, calls or logs.
@@ -54,10 +56,14 @@ impl Rules {
 }
 
 fn outline(rule: &Rule) -> RuleOutline {
-    let (mut reads, mut negates) = (Vec::new(), Vec::new());
+    let (mut reads, mut negates, mut aggregates) = (Vec::new(), Vec::new(), Vec::new());
     for condition in &rule.conditions {
         match &condition.what {
-            Test::Some(select) | Test::From { select, .. } => reads.push(select.fact),
+            Test::Some(select) => reads.push(select.fact),
+            Test::From { select, .. } => {
+                reads.push(select.fact);
+                aggregates.push(select.fact);
+            }
             Test::Lone { select, exists } => {
                 reads.push(select.fact);
                 negates.extend((!exists).then_some(select.fact));
@@ -76,6 +82,7 @@ fn outline(rule: &Rule) -> RuleOutline {
         name: rule.name.clone(),
         reads,
         negates,
+        aggregates,
         makes: rows.iter().map(|row| row.fact).collect(),
         reacts: matches!(rule.then, Then::React(_)),
         waits: rule.waits(),

@@ -69,6 +69,8 @@ pub(crate) struct Dependencies {
     pub(crate) stores: BTreeSet<StoreName>,
     /// The paths of the facts in `stores`.
     pub(crate) places: BTreeSet<(StoreName, Pattern)>,
+    /// The stores whose staleness suspends a reaction: a `not` or an aggregate ranges over their facts.
+    pub(crate) awaited: BTreeSet<StoreName>,
     /// A mirror under a `not`, and another store that the same rule reads. `None`: there is no such pair.
     pub(crate) unordered: Option<[StoreName; 2]>,
     /// Whether any rule in the dependency chain is stopped.
@@ -89,10 +91,17 @@ impl Lineage {
 impl Dependencies {
     /// Adds the dependencies in `other`. Returns whether any of them were new.
     pub(crate) fn add(&mut self, other: &Self) -> bool {
-        let size = |all: &Self| (all.places.len(), all.unordered.is_some(), all.is_frozen);
+        let size = |all: &Self| {
+            (
+                all.places.len() + all.awaited.len(),
+                all.unordered.is_some(),
+                all.is_frozen,
+            )
+        };
         let before = size(self);
         self.stores.extend(other.stores.iter().cloned());
         self.places.extend(other.places.iter().cloned());
+        self.awaited.extend(other.awaited.iter().cloned());
         self.unordered = self.unordered.take().or_else(|| other.unordered.clone());
         self.is_frozen |= other.is_frozen;
         size(self) != before

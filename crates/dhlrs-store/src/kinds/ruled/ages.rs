@@ -1,4 +1,5 @@
-//! The ages of the stores that rules read. While a mirror is too old, the reactions that depend on it wait.
+//! The ages of the stores that rules read. While a mirror is too old, a reaction waits if it depends on the mirror
+//! through a `not` or an aggregate, or if the mirror has an explicit `fresh`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +22,8 @@ pub(super) struct Ages {
     /// The maximum allowed age in ms, keyed by store. Includes every store that supplies facts to these rules, directly
     /// or through other rule stores.
     origin_limits_ms: BTreeMap<StoreName, u64>,
+    /// The stores whose staleness suspends some reaction.
+    awaited: BTreeSet<StoreName>,
     /// The mirrors that were fresh at the last check.
     fresh: BTreeSet<StoreName>,
 }
@@ -43,6 +46,7 @@ impl Ages {
             .into_iter()
             .map(|(store, least)| (store, least.unwrap_or(FRESH_MS)));
         self.limits_ms = limits.collect();
+        self.awaited = analysis.awaited().cloned().collect();
         self.origin_limits_ms.clear();
         for (fact, origins) in rules.types().iter().zip(analysis.origins()) {
             let Some(&limit_ms) = fact
@@ -122,6 +126,7 @@ impl Ages {
                 store,
                 age_ms: up_to_date.age_ms(now),
                 limit_ms,
+                is_awaited: self.awaited.contains(store),
             })
     }
 
@@ -138,6 +143,7 @@ struct MirrorAge<'a> {
     store: &'a StoreName,
     age_ms: u64,
     limit_ms: u64,
+    is_awaited: bool,
 }
 
 impl MirrorAge<'_> {
@@ -147,10 +153,13 @@ impl MirrorAge<'_> {
 
     fn problem(&self) -> String {
         let [age, limit] = [self.age_ms, self.limit_ms].map(|ms| ms as f64 / 1_000.0);
-        format!(
-            "reactions wait: the data of the store {} is {age:.1} s old, and the limit is {limit} s; rules that do \
-             not depend on it keep running",
-            self.store
-        )
+        let store = self.store;
+        let age =
+            format!("the data of the store {store} is {age:.1} s old, and the limit is {limit} s");
+        if self.is_awaited {
+            format!("reactions wait: {age}; rules that do not need it fresh keep running")
+        } else {
+            format!("{age}; the rules keep running on its last state")
+        }
     }
 }

@@ -37,8 +37,11 @@ impl Analysis {
             .collect();
         let outlines: Vec<RuleOutline> = rules.outlines().collect();
         spread(&outlines, &mut types, mirrors);
+        let limited = with_limit(facts, &types);
         let reactions = outlines.into_iter().filter(|rule| rule.reacts).map(|rule| {
-            let dependencies = of_rule(&rule, &types, mirrors);
+            let mut dependencies = of_rule(&rule, &types, mirrors);
+            let stores = dependencies.stores.intersection(&limited);
+            dependencies.awaited.extend(stores.cloned());
             (rule, dependencies)
         });
         let reactions = reactions.collect();
@@ -129,13 +132,18 @@ impl Analysis {
         rules.map(|(rule, _)| &rule.name)
     }
 
-    /// Returns the rules whose reactions must wait. Such a rule depends on a `stale` mirror, or on a rule that is no
+    /// Returns the rules whose reactions must wait. Such a rule awaits a `stale` mirror, or depends on a rule that is no
     /// longer evaluated (stopped).
     pub(super) fn held_reactions(&self, stale: &BTreeSet<StoreName>) -> BTreeSet<Text> {
         let held = self.reactions.iter().filter(|(_, dependencies)| {
-            dependencies.is_frozen || !dependencies.stores.is_disjoint(stale)
+            dependencies.is_frozen || !dependencies.awaited.is_disjoint(stale)
         });
         held.map(|(rule, _)| rule.name.clone()).collect()
+    }
+
+    /// Returns the stores whose staleness suspends some reaction.
+    pub(super) fn awaited(&self) -> impl Iterator<Item = &StoreName> {
+        self.reactions.iter().flat_map(|(_, own)| &own.awaited)
     }
 
     /// Returns the stores that a reacting rule depends on.
@@ -183,6 +191,15 @@ impl Analysis {
             ))
         })
     }
+}
+
+/// Returns the stores that supply facts under an explicit `fresh`. A limit covers all `fact` lines of its store.
+fn with_limit(facts: &[FactType], types: &[Dependencies]) -> BTreeSet<StoreName> {
+    let limited = facts.iter().filter(|fact| fact.fresh_ns().is_some());
+    let named = BTreeSet::from_iter(limited.filter_map(|fact| Some(fact.source()?.store())));
+    let is_named = |fact: &FactType| fact.source().is_some_and(|own| named.contains(own.store()));
+    let covered = facts.iter().zip(types).filter(|(fact, _)| is_named(fact));
+    covered.flat_map(|(_, own)| &own.stores).cloned().collect()
 }
 
 /// Returns a warning if a type reads a type or a field that its rule store does not conclude.
@@ -276,6 +293,9 @@ fn of_rule(
     let mut all = Dependencies::default();
     for fact in &rule.reads {
         all.add(&types[*fact]);
+    }
+    for fact in rule.negates.iter().chain(&rule.aggregates) {
+        all.awaited.extend(types[*fact].stores.iter().cloned());
     }
     let mut negated = rule
         .negates
