@@ -107,7 +107,8 @@ pub enum FileErrorKind {
     Unrestorable,
     /// The branch was written, but a merge policy kept a different value from the restored value.
     RestoreOverruled,
-    /// Rules would react to the restore. Their reactions cannot be suppressed, because the rules run at another replica.
+    /// Rules would react to the restore. Their reactions cannot be suppressed, because the rules run at another replica,
+    /// and this replica may write only a part of the store.
     RulesWouldReact,
     /// The directory belongs to a cluster member, but this build lacks the feature `cluster`.
     NeedsFeature,

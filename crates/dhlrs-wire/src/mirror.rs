@@ -26,6 +26,10 @@ pub struct ChangesAnswer {
     pub is_refilled: bool,
     /// Whether the rows are a full copy of the path, rather than the changes since the requested revision.
     pub is_full: bool,
+    /// Whether all changes are those of a restore to which rules must not react.
+    pub is_restore: bool,
+    /// Whether the source has a newer revision. An answer ends early at the beginning and at the end of a restore.
+    pub has_more: bool,
     /// The time in ms for which the source held the long poll before answering.
     pub held_ms: u64,
     /// How stale the source's own data was when it answered, in ms, or 0 if the source reports no age.

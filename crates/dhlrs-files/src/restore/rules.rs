@@ -28,8 +28,8 @@ impl DependentRules {
         let mut rules = Self::default();
         let node = store.own_node();
         let address = store.address();
-        let stores = match node.status_of(Some(address.node())).await {
-            Ok(status) => status.stores,
+        let (stores, key) = match node.status_of(Some(address.node())).await {
+            Ok(status) => (status.stores, status.key),
             Err(cause) => {
                 notes.add(FileNote::RulesUnknown(cause.to_string()));
                 return rules;
@@ -38,25 +38,35 @@ impl DependentRules {
         let is_replica = stores.iter().any(|listed| {
             listed.name == address.store().as_str() && listed.authority == "replicated"
         });
+        // A replica marks a restore with an emitted event, which its grant may forbid.
+        let is_unmarked = is_replica
+            && store.control().await.is_ok_and(|control| {
+                let mut own = control
+                    .rows
+                    .iter()
+                    .filter(|row| row.feed.author == key && row.close.is_none());
+                own.any(|row| !row.capability.operations.names().any(|name| name == "emit"))
+            });
         for listed in stores.iter().filter(|listed| listed.authority == "rules") {
             let Ok(name) = listed.name.parse() else {
                 continue;
             };
             let ruled = node.handle(&StoreAddress::new(address.node().clone(), name));
             match reactions(&ruled, address.store().as_str(), branch, timeout).await {
-                Ok(shown) => rules.add(&listed.name, &shown, is_replica),
+                Ok(shown) => rules.add(&listed.name, &shown, is_unmarked),
                 Err(cause) => notes.add(FileNote::RulesUnknown(cause.to_string())),
             }
         }
         rules
     }
 
-    fn add(&mut self, store: &str, shown: &Bag, is_replica: bool) {
+    fn add(&mut self, store: &str, shown: &Bag, is_unmarked: bool) {
         for rule in shown.root().children() {
             let name = format!("{store}/{}", rule.label());
-            // The reason of a write does not reach other replicas.
-            if is_replica && let Some(node) = rule.value().and_then(Value::as_text) {
-                self.obstacle = Some(format!("the rule {name} would react again at {node}"));
+            if is_unmarked && let Some(node) = rule.value().and_then(Value::as_text) {
+                self.obstacle = Some(format!(
+                    "the rule {name} would react again at {node}, because this replica may write only a part of the store"
+                ));
             }
             self.names.push(name);
         }

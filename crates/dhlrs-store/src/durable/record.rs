@@ -285,6 +285,8 @@ pub(crate) enum Merged {
     StaleShares { names: Vec<String> },
     /// Drops these drafts, which came from an old replica, because peers have since delivered the same changes.
     DraftsArrived(Vec<DraftId>),
+    /// The events that this record applies are those of a restore to which rules must not react.
+    Restore,
 }
 
 /// The end of a feed that this replica wrote and has abandoned.
@@ -316,6 +318,20 @@ impl Record {
             Self::Change { meta, .. } => Some(meta.revision),
             Self::Own(change) | Self::Replacing(change, _) => Some(change.meta.revision),
             Self::Merged { revision, .. } => Some(*revision),
+            _ => None,
+        }
+    }
+
+    /// Returns the reason of the write that the record holds.
+    pub(crate) fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Change { meta, .. } => meta.reason.as_deref(),
+            Self::Own(change) | Self::Replacing(change, _) => change.meta.reason.as_deref(),
+            Self::Merged { parts, .. }
+                if parts.iter().any(|own| matches!(own, Merged::Restore)) =>
+            {
+                Some(dhlrs_wire::RESTORED_WITHOUT_REACTIONS)
+            }
             _ => None,
         }
     }

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use dhlrs_bag::GuardedEdit;
 use dhlrs_clock::Time;
 use dhlrs_path::{Address, Path, StoreAddress};
-use dhlrs_wire::{Intent, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{Intent, RESTORED_WITHOUT_REACTIONS, Refusal, RefusalKind, Revision};
 
 use crate::durable::freshness::{Standing, UpToDate};
 use crate::durable::lineage::MirroredOrigin;
@@ -124,8 +124,11 @@ enum Phase {
     Paused(u64),
     Asking(Asking),
     Writing(PendingAnswer),
-    /// The answer is in the commit group with this number.
-    Storing(u64),
+    /// The answer is in the commit group `ticket`. The next poll follows `pause_ms` after its release.
+    Storing {
+        ticket: u64,
+        pause_ms: u64,
+    },
 }
 
 /// An answer from the source that is being applied to the mirror's tree.
@@ -137,6 +140,9 @@ struct PendingAnswer {
     up_to_date: UpToDate,
     /// Whether the answer's revision is written to the log.
     is_logged: bool,
+    is_restore: bool,
+    /// Whether the source has a newer revision.
+    has_more: bool,
 }
 
 impl Mirror {
@@ -266,25 +272,30 @@ impl Mirror {
                     state.log(&Record::Mirrored(None));
                 }
                 let address = self.options.addresses.get(self.asks)?;
-                return Some(Concluded::of(
-                    edits,
-                    format!("{address}@{}", answer.revision.number),
-                ));
+                let reason = if answer.is_restore {
+                    RESTORED_WITHOUT_REACTIONS.to_owned()
+                } else {
+                    format!("{address}@{}", answer.revision.number)
+                };
+                return Some(Concluded::of(edits, reason));
             }
             let (revision, wall_ms) = (answer.revision, now.wall_ms);
             if answer.is_logged {
                 self.mirrored = Some(Mirrored { revision, wall_ms });
                 state.log(&Record::Mirrored(self.mirrored));
             }
-            (self.since, self.up_to_date) = (Some(revision), answer.up_to_date);
-            self.lacks_order = false;
-            self.phase = Phase::Storing(state.tickets.number());
+            (self.since, self.lacks_order) = (Some(revision), false);
+            let (ticket, mut pause_ms) = (state.tickets.number(), 0);
+            if !answer.has_more {
+                (self.up_to_date, pause_ms) = (answer.up_to_date, self.options.every_ms);
+            }
+            self.phase = Phase::Storing { ticket, pause_ms };
         }
-        if let Phase::Storing(ticket) = self.phase
+        if let Phase::Storing { ticket, pause_ms } = self.phase
             && (ticket <= state.tickets.released() || state.tickets.is_idle())
         {
             out.extend(self.health.published(now, self.up_to_date));
-            self.phase = Phase::Paused(now.monotonic_ms.saturating_add(self.options.every_ms));
+            self.phase = Phase::Paused(now.monotonic_ms.saturating_add(pause_ms));
         }
         if matches!(self.phase, Phase::Paused(until_ms) if until_ms <= now.monotonic_ms) {
             self.ask(state, now, out);

@@ -85,6 +85,9 @@ pub(crate) struct Replicated {
     growth: Growth,
     spans: Spans,
     filling: Filling,
+    /// Wall-clock time in ms at which a new or restored replica started, and 0 for any other replica. `None`: the replica
+    /// has not started.
+    new_since_ms: Option<u64>,
     /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: there is no such
     /// dependency.
     lost_branch_since_ms: Option<u64>,
@@ -131,6 +134,7 @@ impl Replicated {
             spans: Spans::default(),
             lost_branch_since_ms: None,
             filling: Filling::NotBegun,
+            new_since_ms: None,
             joining: None,
             failed_join: None,
             has_withdrawn: false,

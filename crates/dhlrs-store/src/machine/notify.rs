@@ -7,6 +7,7 @@ use dhlrs_trigger::{Destination, Emission};
 use dhlrs_wire::{CAUSE_MAX, Intent};
 
 use crate::durable::ticket::{Batch, Sealed};
+use crate::kinds::ruled::restores::is_restore;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
 use crate::port::{Output, Outputs};
@@ -53,7 +54,9 @@ impl Store {
             && (revised.len() > 1 || !was_complete)
             && !MirrorFault::HalfAnAnswer.is_planted()
         {
-            revised.clear();
+            // The last revision still tells the rules that the answer is a restore.
+            let restore = revised.pop().filter(is_restore);
+            revised = Vec::from_iter(restore);
         }
         let changes = ticket.batches.iter().map(|batch| &*batch.changes);
         let questions = self.serving.questions.touched_by(changes, revision_now);
@@ -107,6 +110,10 @@ impl Store {
         self.serving
             .forwards
             .take(&self.state.head, &changes, trees.as_ref());
+        let oldest = self.serving.watches.oldest();
+        self.serving
+            .questions
+            .note_restore(&changes, trees.as_ref(), oldest);
         let replaced = (replaced_before, self.serving.reads.replaced);
         self.serving.watches.take(
             &self.state.head,

@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{ChangesAnswer, Incarnation, Refusal, RefusalKind, Reply, Revision};
+use dhlrs_wire::{ChangesAnswer, Incarnation, Refusal, RefusalKind, Reply, Revision, WritePurpose};
 
 use crate::kinds::Kind;
 use crate::kinds::ruled::has_stopped_rule;
@@ -12,6 +12,14 @@ use crate::planted::MirrorFault;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::questions::{Question, RegionRows};
+
+/// The changes that answer a poll.
+struct Changed {
+    rows: RegionRows,
+    /// The revision that the rows lead to.
+    revision: u64,
+    is_restore: bool,
+}
 
 impl Store {
     pub(super) fn take_question(
@@ -37,6 +45,7 @@ impl Store {
             return out.push(refuse(RefusalKind::Overloaded, message));
         }
         self.warn_of_derived(Some(&path), out);
+        self.serving.questions.is_polled = true;
         let mut question = Question {
             caller,
             path,
@@ -46,7 +55,7 @@ impl Store {
         if self.why_no_answer(now, &question).is_some()
             || !self
                 .changed_rows(&question)
-                .is_some_and(|rows| rows.is_done())
+                .is_some_and(|changed| changed.rows.is_done())
         {
             return self.end_wait(now, id, question, out);
         }
@@ -97,8 +106,16 @@ impl Store {
         }
         let changed = self.changed_rows(&question);
         let published = &self.state.published;
+        let number = changed
+            .as_ref()
+            .map_or(published.revision, |own| own.revision);
         let answer = ChangesAnswer {
-            revision: self.revision(),
+            revision: Revision {
+                number,
+                ..self.revision()
+            },
+            has_more: number < published.revision,
+            is_restore: changed.as_ref().is_some_and(|own| own.is_restore),
             origin: self.origin(),
             is_strong: self.kind.strong().is_some(),
             is_refilled: self.is_refilled(now, &question.path),
@@ -109,8 +126,8 @@ impl Store {
                 .map_or(0, |time| time.age_ms(now)),
             mirrors,
             page: {
-                let rows = changed
-                    .unwrap_or_else(|| RegionRows::full(published.tree.clone(), question.path));
+                let full = || RegionRows::full(published.tree.clone(), question.path);
+                let rows = changed.map_or_else(full, |own| own.rows);
                 self.serving
                     .reads
                     .first_changes(now, &question.caller, rows)
@@ -123,15 +140,39 @@ impl Store {
         });
     }
 
-    /// Returns the changes since the poll's revision. `None`: the mirror needs a full copy.
-    fn changed_rows(&self, question: &Question) -> Option<RegionRows> {
+    /// Returns the changes since the poll's revision, up to the next beginning or end of a restore. `None`: the mirror
+    /// needs a full copy.
+    fn changed_rows(&self, question: &Question) -> Option<Changed> {
         let since = question.since.filter(|since| {
             since.number <= self.state.published.revision && self.state.head.has_revision(*since)
         })?;
         let skipped = usize::from(MirrorFault::SinceTooHigh.is_planted());
-        let revisions = self.serving.watches.after(since.number)?.skip(skipped);
-        let tree = self.state.published.tree.clone();
-        Some(RegionRows::changed(tree, &question.path, revisions))
+        let published = &self.state.published;
+        let ends = self.serving.questions.restores.iter().flatten();
+        let ends = ends
+            .map(|(revision, tree)| (*revision, tree))
+            .filter(|end| end.0 > since.number);
+        let mut from = since.number;
+        for (revision, tree) in ends.chain([(published.revision, &published.tree)]) {
+            let mut is_restore = true;
+            let revisions = self.serving.watches.after(from)?.skip(skipped);
+            let revisions = revisions
+                .take_while(|own| own.meta.revision <= revision)
+                .inspect(|own| {
+                    is_restore &=
+                        WritePurpose::of(own.meta.reason.as_deref()) == WritePurpose::QuietRestore;
+                });
+            let rows = RegionRows::changed(tree.clone(), &question.path, revisions);
+            if !rows.is_done() || revision == published.revision {
+                return Some(Changed {
+                    rows,
+                    revision,
+                    is_restore,
+                });
+            }
+            from = revision;
+        }
+        None
     }
 
     /// Returns the incarnation by which a mirror recognises this store. `None`: the store has no log.

@@ -120,7 +120,8 @@ impl Store {
         session: Option<MsgId>,
         refused: Vec<(dhlrs_path::Path<'static>, Refusal)>,
     ) -> Answer {
-        let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
+        let before = Committer::new(&mut self.serving)
+            .tree_before(&self.state.head, intent.reason.as_deref());
         let keyed = Keyed::of(now, &intent.extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
             Some(answer) => Judged::without_effect(answer, session),

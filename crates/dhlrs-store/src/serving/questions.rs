@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Position, Snapshot, WalkPosition};
 use dhlrs_path::{Path, StoreName};
-use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision};
+use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision, WritePurpose};
 
+use crate::durable::ticket::Trees;
 use crate::port::provenance::Upstream;
 use crate::request::{Caller, RequestId};
 use crate::serving::forward::order::{Side, sibling};
@@ -14,12 +15,20 @@ use crate::serving::forward::translate::{Region, regions_of};
 /// The longest time in ms for which a poll waits for a change.
 pub(crate) const QUESTION_HELD_MS_MAX: u64 = 2_000;
 
+/// The maximum number of recent restores that mirrors receive apart from other writes.
+const RESTORES_MAX: usize = 64;
+
 /// The polls that wait for a change. They arrive in the order of their ids.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     pub(crate) waiting: BTreeMap<RequestId, Question>,
     /// The stores that the rules of this store depend on, as they were when the last poll arrived.
     pub(crate) upstream: BTreeMap<StoreName, Upstream>,
+    /// Whether a mirror has polled since the start.
+    pub(crate) is_polled: bool,
+    /// The revision and the tree before and after each restore in the replay window. An answer ends at each of them, so
+    /// that the mirror's rules can tell restored data from new data.
+    pub(crate) restores: VecDeque<[(u64, Snapshot); 2]>,
 }
 
 #[derive(Debug)]
@@ -36,6 +45,28 @@ impl Questions {
     pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
         let (_, oldest) = self.waiting.first_key_value()?;
         Some(oldest.came_ms + QUESTION_HELD_MS_MAX)
+    }
+
+    /// Keeps the trees of a revision that is a restore. `oldest` is the first revision of the replay window.
+    pub(crate) fn note_restore(&mut self, changes: &Changes, trees: Option<&Trees>, oldest: u64) {
+        self.restores.retain(|[_, (last, _)]| *last >= oldest);
+        if self.is_polled
+            && WritePurpose::of(changes.meta.reason.as_deref()) == WritePurpose::QuietRestore
+            && let Some(Trees {
+                before: Some(before),
+                after,
+            }) = trees
+        {
+            let revision = changes.meta.revision;
+            let previous = revision.saturating_sub(1);
+            let continued = self
+                .restores
+                .pop_back_if(|[_, (last, _)]| *last == previous);
+            let first = continued.map_or_else(|| (previous, before.clone()), |[first, _]| first);
+            self.restores.push_back([first, (revision, after.clone())]);
+            self.restores
+                .drain(..self.restores.len().saturating_sub(RESTORES_MAX));
+        }
     }
 
     /// Removes and returns the polls that these new revisions affect. The remaining polls advance to `revision`.

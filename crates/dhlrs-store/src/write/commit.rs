@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Snapshot};
 use dhlrs_trigger::{Lost, Triggers};
+use dhlrs_wire::WritePurpose;
 
 use crate::config::Config;
 use crate::durable::record::Record;
@@ -66,14 +67,17 @@ impl<'a> Committer<'a> {
         config: &Config,
         record: Record,
     ) -> Result<Option<Batch>, StoreError> {
-        let before = record.changes_to().and_then(|_| self.tree_before(head));
+        let before = record
+            .changes_to()
+            .and_then(|_| self.tree_before(head, record.reason()));
         let applied = kind.replay(head, config, record)?;
         Ok(applied.map(|(changes, lost)| self.batch(head, changes, lost, before)))
     }
 
-    /// Returns the tree of head, if the notification of the next change needs it.
-    pub(crate) fn tree_before(&self, head: &Head) -> Option<Snapshot> {
-        self.wants_trees.then(|| head.bag.snapshot())
+    /// Returns the tree of head, if the notification of the next change needs it. Mirrors need the trees of a restore.
+    pub(crate) fn tree_before(&self, head: &Head, reason: Option<&str>) -> Option<Snapshot> {
+        let is_restore = WritePurpose::of(reason) == WritePurpose::QuietRestore;
+        (self.wants_trees || is_restore).then(|| head.bag.snapshot())
     }
 
     /// Takes changes that are already applied to head, and adds them to the open commit group. Subscribers are notified

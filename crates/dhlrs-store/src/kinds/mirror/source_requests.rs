@@ -49,6 +49,8 @@ pub(super) struct Replacement(Option<Incarnation>);
 struct Collected {
     revision: Revision,
     is_full: bool,
+    is_restore: bool,
+    has_more: bool,
     up_to_date: UpToDate,
     rows: Vec<ChangedRow>,
     bytes: u64,
@@ -175,11 +177,7 @@ impl Mirror {
                     };
                     match answer.is_full || self.since.is_some_and(is_later) {
                         true => Ok((
-                            Collected::new(
-                                answer.revision,
-                                answer.is_full,
-                                UpToDate::aged(at_ms, age_ms),
-                            ),
+                            Collected::new(&answer, UpToDate::aged(at_ms, age_ms)),
                             answer.page,
                         )),
                         false => Err(unfit()),
@@ -229,6 +227,8 @@ impl Mirror {
         let Collected {
             revision,
             is_full,
+            is_restore,
+            has_more,
             up_to_date,
             rows,
             bytes,
@@ -273,6 +273,8 @@ impl Mirror {
         self.phase = Phase::Writing(PendingAnswer {
             is_logged: is_full || !intents.is_empty(),
             intents: intents.into(),
+            is_restore,
+            has_more,
             revision,
             up_to_date,
         });
@@ -370,10 +372,12 @@ impl Mirror {
 }
 
 impl Collected {
-    const fn new(revision: Revision, is_full: bool, up_to_date: UpToDate) -> Self {
+    const fn new(answer: &ChangesAnswer, up_to_date: UpToDate) -> Self {
         Self {
-            revision,
-            is_full,
+            revision: answer.revision,
+            is_full: answer.is_full,
+            is_restore: answer.is_restore,
+            has_more: answer.has_more,
             up_to_date,
             rows: Vec::new(),
             bytes: 0,

@@ -23,6 +23,27 @@ pub(super) enum Filling {
 }
 
 impl Replicated {
+    /// Notes the start of the replica, once the time is known. A store in memory opens before its first input.
+    pub(super) fn note_start(&mut self, state: &State, now: Time) {
+        if self.new_since_ms.is_some() || now.wall_ms == 0 {
+            return;
+        }
+        let replica = &self.replica;
+        let feeds = replica.reducer.frontier();
+        let is_new = state.begins.is_some()
+            || replica.facts.has_caught_up == Some(false)
+            || feeds.keys().all(|feed| feed.author == replica.key());
+        self.new_since_ms = Some(if is_new { now.wall_ms } else { 0 });
+    }
+
+    /// Returns the wall-clock time in ms before which an event is old history, whose short matches trigger no call. Only
+    /// the first catch-up of a new replica has old history, so the result is 0 afterwards.
+    pub(super) fn history_until_ms(&self) -> u64 {
+        let is_filled = matches!(self.filling, Filling::Done(_))
+            && self.replica.facts.has_caught_up != Some(false);
+        self.new_since_ms.filter(|_| !is_filled).unwrap_or(0)
+    }
+
     /// Updates the catch-up state. Call it after each input to the feed exchange.
     pub(super) fn note_filling(&mut self, cx: &ReplicaContext<'_>, now: Time) {
         if matches!(self.filling, Filling::Done(_)) {

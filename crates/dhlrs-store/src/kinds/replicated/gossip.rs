@@ -4,12 +4,12 @@
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Changes, Meta};
-use dhlrs_clock::{CLOCKS_APART_MS_MAX, Time};
+use dhlrs_clock::Time;
 use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRun};
-use dhlrs_wire::DraftCause;
+use dhlrs_wire::{DraftCause, RESTORED_WITHOUT_REACTIONS};
 
 use crate::durable::record::{Left, Merged, Record};
-use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::merging::{Incoming, StepKind};
 use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::{Output, Outputs};
@@ -92,7 +92,7 @@ impl Replicated {
         out: &mut Outputs,
     ) {
         let mut inputs = VecDeque::new();
-        self.feed_outputs(cx, now, outputs, false, &mut inputs, out);
+        self.feed_outputs(cx, now, outputs, &mut inputs, out);
         self.feed_inputs(cx, now, inputs, out);
     }
 
@@ -103,14 +103,14 @@ impl Replicated {
         mut inputs: VecDeque<FeedInput>,
         out: &mut Outputs,
     ) {
+        self.note_start(cx.state, now);
         while let Some(input) = inputs.pop_front() {
             let Some(machine) = self.replica.machine_mut() else {
                 return;
             };
-            let is_live = matches!(&input, FeedInput::Received { link, .. } if machine.has_caught_up_with(*link));
             let mut outputs = Vec::new();
             machine.handle(now, input, &mut outputs);
-            self.feed_outputs(cx, now, outputs, is_live, &mut inputs, out);
+            self.feed_outputs(cx, now, outputs, &mut inputs, out);
         }
         self.note_filling(cx, now);
         self.note_caught_up(cx);
@@ -123,14 +123,11 @@ impl Replicated {
         }
     }
 
-    /// `is_live` is true if the outputs result from a message of a peer whose history this replica has already
-    /// received.
     fn feed_outputs(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
         outputs: Vec<FeedOutput>,
-        is_live: bool,
         inputs: &mut VecDeque<FeedInput>,
         out: &mut Outputs,
     ) {
@@ -229,32 +226,8 @@ proof.number()
                 }
             }
         }
-        let has_only_runs = parts.len() == incoming.runs.len() && incoming.cuts.is_empty();
-        match is_live && has_only_runs && cx.readers.is_read(&cx.state.config.name) {
-            true => self.merge_in_steps(cx, now, parts, incoming),
-            false => self.merge(cx, now, parts, incoming),
-        }
+        self.merge_so_far(cx, now, &mut parts, &mut incoming);
         self.apply_due_ends(cx, now);
-    }
-
-    /// Gives each recent transaction its own revision, so that rules see a match even if the next transaction ends the
-    /// match.
-    fn merge_in_steps(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        mut parts: Vec<Merged>,
-        mut incoming: Incoming,
-    ) {
-        let steps = incoming.steps(now.wall_ms.saturating_sub(CLOCKS_APART_MS_MAX));
-        if steps.len() < 2 {
-            return self.merge(cx, now, parts, incoming);
-        }
-        for events in steps {
-            parts.push(Merged::Step { events });
-            incoming.step = Some(events);
-            self.merge_so_far(cx, now, &mut parts, &mut incoming);
-        }
     }
 
     /// Abandons our feed if another replica has events in it that are unknown here. This means that the machine was
@@ -277,7 +250,8 @@ proof.number()
         self.merge(cx, now, vec![part], Incoming::default());
     }
 
-    /// Merges the data that has arrived so far, before a step that depends on it.
+    /// Merges the data that has arrived so far. If rules read the store, each transaction gets its own revision, so that
+    /// they see a match even if the next transaction ends it. A restore never shares a revision with other writes.
     fn merge_so_far(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -285,7 +259,23 @@ proof.number()
         parts: &mut Vec<Merged>,
         incoming: &mut Incoming,
     ) {
-        self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
+        let is_read = cx.readers.is_read(&cx.state.config.name);
+        let steps = incoming.steps(if is_read {
+            self.history_until_ms()
+        } else {
+            u64::MAX
+        });
+        let has_only_runs = parts.len() == incoming.runs.len() && incoming.cuts.is_empty();
+        if !has_only_runs || steps.is_empty() {
+            return self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
+        }
+        let is_split = steps.len() > 1;
+        for (events, kind) in steps {
+            parts.extend(is_split.then_some(Merged::Step { events }));
+            parts.extend((kind == StepKind::Restore).then_some(Merged::Restore));
+            (incoming.step, incoming.step_kind) = (is_split.then_some(events), kind);
+            self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
+        }
     }
 
     pub(crate) fn merge(
@@ -308,10 +298,13 @@ proof.number()
         parts: Vec<Merged>,
         incoming: Incoming,
     ) {
+        let is_history = incoming.step_kind != StepKind::Single && self.history_until_ms() > 0;
+        let reason =
+            (incoming.step_kind == StepKind::Restore).then_some(RESTORED_WITHOUT_REACTIONS);
         let replica = &mut self.replica;
         let released = parts.is_empty();
         let held_before = replica.reducer.held_until_ms();
-        let before = cx.committer.tree_before(&cx.state.head);
+        let before = cx.committer.tree_before(&cx.state.head, reason);
         let next = cx.state.head.next_revision();
         let (now_ms, drafts) = (reduced_at(now), replica.drafts.len());
         let mut runs = incoming.runs.iter();
@@ -328,7 +321,7 @@ proof.number()
             false => next,
         };
         cx.state.head.revision = revision;
-        if cx.readers.may_be_read && replica.is_catching_up() {
+        if cx.readers.may_be_read && is_history && replica.is_catching_up() {
             cx.readers.catch_up.revision = revision;
         }
         cx.state.log(&Record::Merged {
@@ -340,6 +333,7 @@ proof.number()
         self.note_merged(&list);
         let meta = Meta {
             revision,
+            reason: reason.map(Into::into),
             ..Meta::default()
         };
         let changes = Changes {

@@ -235,7 +235,9 @@ impl Replicated {
         wrote: Wrote,
         applies: Vec<DraftId>,
     ) {
-        let before = cx.committer.tree_before(&cx.state.head);
+        let before = cx
+            .committer
+            .tree_before(&cx.state.head, meta.reason.as_deref());
         let revision = cx.state.head.next_revision();
         let now_ms = reduced_at(now);
         let bag = &mut cx.state.head.bag;

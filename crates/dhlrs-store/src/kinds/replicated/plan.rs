@@ -5,11 +5,12 @@ use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::{PolicyErrorKind, ShareWriter};
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind, WritePurpose};
 
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
+use crate::kinds::replicated::merging::RESTORE_KIND;
 use crate::kinds::replicated::policy_bags::check_new_bags;
 use crate::kinds::replicated::removals::{begins_rewrite, later_events, settling_events};
 use crate::kinds::replicated::replica::Replica;
@@ -156,7 +157,19 @@ impl Planner<'_> {
         transactions.extend(settling.into_iter().map(|event| vec![event]));
         transactions.extend(markers.into_iter().map(|op| vec![Payload::Tree(op)]));
         transactions.extend(later_events(later)?);
-        let transactions = below(capability, transactions);
+        let mut transactions = below(capability, transactions);
+        if WritePurpose::of(self.intent.reason.as_deref()) == WritePurpose::QuietRestore {
+            let (kind, bytes) = (RESTORE_KIND.into(), Vec::new());
+            let mark = Payload::Other { kind, bytes };
+            // Only a grant for the whole store may suppress the reactions at other replicas.
+            let grants = [capability, last_capability, replica.capability()];
+            let is_allowed = grants.iter().flatten().all(|grant| grant.allows(&mark));
+            for transaction in transactions.iter_mut().filter(|_| is_allowed) {
+                if transaction.len() < TRANSACTION_EVENTS_MAX {
+                    transaction.push(mark.clone());
+                }
+            }
+        }
         let caller_bytes = match self.grant {
             Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,
             None => 0,

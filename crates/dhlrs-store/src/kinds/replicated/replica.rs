@@ -318,6 +318,7 @@ impl Replica {
             _ => Vec::new(),
         };
         let bag = &mut head.bag;
+        let reason = record.reason().map(Into::into);
         let (meta, list, transaction, lost) = match record {
             Record::Own(change) | Record::Replacing(change, _) => {
                 let (list, lost) = self.replay_own(&change, replaced, bag)?;
@@ -333,6 +334,7 @@ impl Replica {
                 let (list, lost) = self.replay_merged(parts, now_ms, bag, revision)?;
                 let meta = Meta {
                     revision,
+                    reason,
                     ..Meta::default()
                 };
                 (meta, list, false, lost)
@@ -473,6 +475,7 @@ impl Replica {
                 self.promised.insert(author, capability);
             }
             Merged::Step { events } => incoming.step = Some(events),
+            Merged::Restore => {}
             Merged::Policies {
                 names,
                 shows_again: again,

@@ -314,6 +314,7 @@ impl Salvage {
                 | Merged::Promised { .. }
                 | Merged::Piece { .. }
                 | Merged::Step { .. }
+                | Merged::Restore
                 | Merged::Policies { .. }
                 | Merged::StaleShares { .. }
                 | Merged::Mark(_) => {}

@@ -43,6 +43,7 @@ impl Replicated {
         self.returning = Default::default();
         self.show_shares_again(cx, now);
         self.note_empty_start(cx.state);
+        self.note_start(cx.state, now);
         self.check_all_repeats();
         let is_rooted = self.replica.is_rooted();
         if !is_rooted {

@@ -1,6 +1,6 @@
 //! Treats the matches that a restore brings back as already handled.
 //!
-//! A write's reason marks it as a restore, so every member and every replay of the log finds the same matches. The
+//! A write's reason marks it as a restore, so every member, replica, mirror and replay of the log finds the same matches. The
 //! records of those matches are marked too: if a leader fails before committing them, the next leader adds its own
 //! copies.
 
@@ -16,7 +16,7 @@ pub const RESTORED_WITH_REACTIONS: &str = "restored";
 /// The attribute that marks a reaction record whose match reappeared because of a restore.
 const RESTORED: &str = "restored";
 
-pub(super) fn is_restore(revised: &Revised) -> bool {
+pub(crate) fn is_restore(revised: &Revised) -> bool {
     WritePurpose::of(revised.changes.meta.reason.as_deref()) == WritePurpose::QuietRestore
 }
 

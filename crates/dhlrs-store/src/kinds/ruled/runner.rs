@@ -357,7 +357,7 @@ impl Ruled {
                 source.and_then(|(store, revision)| own_facts::missed(store.as_str(), revision)),
             );
         }
-        let reason = source
+        let mut reason = source
             .filter(|_| !step.is_empty())
             .map(|(store, revision)| format!("{store}@{revision}"));
         let mut concluded = self.concluded(state, step);
@@ -369,6 +369,8 @@ impl Ruled {
         }
         if is_restore {
             restores::mark_records(&mut concluded.edits);
+            // Mirrors and forwards of the conclusions pass the restore on.
+            reason = Some(dhlrs_wire::RESTORED_WITHOUT_REACTIONS.to_owned());
         }
         Some(Concluded {
             reason,
