@@ -186,14 +186,10 @@ impl Engine {
         resolvers: Resolvers,
         ruling: Ruling,
     ) -> Result<(), StoreError> {
-        self.add_rules(Store::ruled(config, resolvers, ruling)?);
-        Ok(())
-    }
-
-    /// Adds a store that was created by [`Store::ruled`] or a related constructor.
-    pub fn add_rules(&mut self, store: Store) {
+        let store = Store::ruled(config, resolvers, ruling)?;
         self.stores.expect_rules();
         self.add_store(store);
+        Ok(())
     }
 
     /// Adds a mirror: a read-only copy of another store, which follows its source.

@@ -163,7 +163,7 @@ impl Kind {
             self.log_and_replay(state, Record::Replica { id, root });
             self.use_policies(&state.policies, &mut state.head);
         }
-        if let Some(options) = setup.rule_options() {
+        if let Some(options) = setup.rule_options(&state.config.node) {
             self.log_and_replay(state, Record::Rules(options));
         }
         if let Some(mirroring) = &setup.mirroring {

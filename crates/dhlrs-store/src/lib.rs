@@ -100,6 +100,7 @@ pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
 pub use kinds::ruled::external_writes::{check_writes, rules_read};
 pub use kinds::ruled::facts::rules_facts;
+pub use kinds::ruled::placement::Reacts;
 pub use kinds::ruled::restores::RESTORED_WITH_REACTIONS;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;

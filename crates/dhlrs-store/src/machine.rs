@@ -37,7 +37,7 @@ mod writing;
 use dhlrs_bag::{Change, Name, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
-use dhlrs_path::{Pattern, StoreAddress, StoreName};
+use dhlrs_path::{Pattern, StoreAddress};
 use dhlrs_policy::Policies;
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
@@ -105,30 +105,6 @@ impl Store {
             resolvers,
             Setup {
                 ruling,
-                ..Setup::default()
-            },
-        )
-    }
-
-    /// Like [`ruled`](Self::ruled), for rules that all members of the strong store `leader_of` run. That store's leader
-    /// executes the reactions.
-    ///
-    /// # Errors
-    ///
-    /// The errors of [`new`](Self::new).
-    pub fn ruled_by_leader(
-        config: Config,
-        resolvers: Resolvers,
-        ruling: Ruling,
-        leader_of: StoreName,
-    ) -> Result<Self, StoreError> {
-        let (ruling, leader_of) = (Some(ruling), Some(leader_of));
-        Self::with(
-            config,
-            resolvers,
-            Setup {
-                ruling,
-                leader_of,
                 ..Setup::default()
             },
         )

@@ -265,7 +265,7 @@ fn builder(
     name: NodeName,
     root_key: Option<Identity>,
 ) -> Result<NodeBuilder, Failure> {
-    let mut builder = Node::builder(name.clone()).restored(args.restored);
+    let mut builder = Node::builder(name).restored(args.restored);
     if let Some(dir) = &args.data {
         builder = builder.data_dir(dir);
     }
@@ -281,7 +281,7 @@ fn builder(
     if let Some(key) = root_key {
         builder = builder.root_key(key);
     }
-    extended(builder, args, files, &name, listen)
+    extended(builder, args, files, listen)
 }
 
 /// Applies the options that standalone nodes and cluster members share.
@@ -289,10 +289,9 @@ fn extended(
     mut builder: NodeBuilder,
     args: &ServeArgs,
     files: &Reloading,
-    name: &NodeName,
     listen: &[String],
 ) -> Result<NodeBuilder, Failure> {
-    let stores = stores(args, name)?;
+    let stores = stores(args)?;
     for url in listen {
         builder = builder.listen(url);
     }

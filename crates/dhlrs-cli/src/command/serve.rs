@@ -68,8 +68,9 @@ pub struct ServeArgs {
     ///   the same time.
     ///
     /// Options for a rule store:
-    /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and //STORE means
-    ///   the leader of that strong store.
+    /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and `none` only
+    ///   derives conclusions. Reactions over a replicated store need this option. Over a
+    ///   strong store, the default is its leader, which //STORE names.
     /// - brake=N: a rate limit; halts any rule that exceeds N reactions per minute.
     /// - pace=N: slows each rule to N reactions per minute, instead of halting it.
     ///

@@ -6,13 +6,14 @@ use dhlrs::ForwardMode;
 use dhlrs::transport::TransportUrl;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
+pub use dhlrs_store::Reacts;
 
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 
 /// The value of `--store`: `NAME[=owned[,memory|,sync=DURATION]]`,
 /// `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,principals=shared][,topic=URL]`,
-/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N|,pace=N]` or
+/// `NAME=rules:FILE[,reacts=here|none|MACHINE/PROCESS|//STORE][,brake=N|,pace=N]` or
 /// `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreOption {
@@ -69,17 +70,6 @@ pub struct RulesOption {
     pub brake: Option<u64>,
     /// The reactions per minute to which each rule is slowed.
     pub pace: Option<u64>,
-}
-
-/// The node that executes reactions.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Reacts {
-    /// This node.
-    Here,
-    /// The node with this name.
-    At(NodeName),
-    /// The leader of this strong store.
-    LeaderOf(StoreName),
 }
 
 /// `NAME=PROGRAM` or `NAME=URL`: a function that rules can call.
@@ -283,7 +273,7 @@ fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, F
 }
 
 fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
-    const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N ,pace=N";
+    const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=none ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N ,pace=N";
     let mut pace = None;
     let (mut file, mut reacts, mut brake) = (rules, None, None);
     // Split from the right, because a file name may contain commas.
@@ -292,18 +282,9 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         .and_then(|(rest, option)| Some((rest, option.split_once('=')?)))
     {
         match (name, value) {
-            ("reacts", "here") => reacts = Some(Reacts::Here),
-            ("reacts", _) if let Some(store) = value.strip_prefix("//") => {
-                let store = store.parse();
-                let store =
-                    store.map_err(|cause| usage(text, format!("in `{value}`: {cause}"), HINT))?;
-                reacts = Some(Reacts::LeaderOf(store));
-            }
-            ("reacts", node) => {
-                let node = node.parse();
-                let node =
-                    node.map_err(|cause| usage(text, format!("in `{value}`: {cause}"), HINT))?;
-                reacts = Some(Reacts::At(node));
+            ("reacts", _) => {
+                let wrong = |cause| usage(text, format!("in `{value}`: {cause}"), HINT);
+                reacts = Some(value.parse::<Reacts>().map_err(wrong)?);
             }
             ("brake" | "pace", number) => {
                 let number = number.parse();

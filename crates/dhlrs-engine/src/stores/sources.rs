@@ -26,11 +26,14 @@ impl Stores {
         self.follows = readers
             .map(|(name, reads)| (name.clone(), stores_behind(reads, &self.reads)))
             .collect();
-        let mirrors = self
-            .iter()
-            .filter(|(_, store)| store.is_mirror())
-            .map(|(name, _)| name.clone());
-        let catalog = Arc::new(StoreCatalog::new(self.reads.clone(), mirrors.collect()));
+        let named = |is: fn(&Store) -> bool| {
+            let stores = self.iter().filter(|(_, store)| is(store));
+            stores.map(|(name, _)| name.clone()).collect()
+        };
+        let mut catalog = StoreCatalog::new(self.reads.clone(), named(Store::is_mirror));
+        catalog.replicas = named(Store::is_replica);
+        catalog.strong = named(|store| store.role().is_some());
+        let catalog = Arc::new(catalog);
         for store in self.iter_mut() {
             store.use_catalog(catalog.clone());
         }
@@ -47,6 +50,8 @@ impl Stores {
     pub(crate) fn note_open_stores(&mut self) {
         if self.awaits_stores && self.iter().all(|(_, store)| store.is_open()) {
             self.awaits_stores = false;
+            // Only its log shows the kind of a store that the configuration does not name.
+            self.is_catalog_stale |= self.has_rules;
             for store in self.iter_mut() {
                 store.await_readers(false);
             }

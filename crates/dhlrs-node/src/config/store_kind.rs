@@ -1,7 +1,6 @@
 //! The kind of store that a program asks for.
 
 use dhlrs_engine::ClusterNames;
-use dhlrs_path::StoreName;
 use dhlrs_store::{Authority, Mirroring, Ruling};
 
 #[derive(Debug)]
@@ -12,8 +11,6 @@ pub(crate) enum StoreKind {
     Replicated,
     Rules {
         ruling: Ruling,
-        /// The strong store whose leader reacts. `None`: `ruling` names the process that reacts.
-        leader_of: Option<StoreName>,
     },
     Mirror(Mirroring),
     Strong(ClusterNames),

@@ -109,30 +109,23 @@ impl StoreOptions {
             text: Some(text.to_owned()),
             ..Ruling::default()
         };
-        Self::of(
-            name,
-            StoreKind::Rules {
-                ruling,
-                leader_of: None,
-            },
-        )
+        Self::of(name, StoreKind::Rules { ruling })
     }
 
-    /// Sets the process that executes the reactions of the [`rules`](Self::rules). Every replica of a replicated store
-    /// produces the same matches, so rules over such a store need a named process. For other rules, the default is this
-    /// process.
+    /// Sets the process that executes the reactions of the [`rules`](Self::rules).
     ///
-    /// With `//STORE`, all members of that strong store run the rules, and its leader reacts.
+    /// | `process` | the reactions run | the default for rules over |
+    /// |---|---|---|
+    /// | `here` | in this process | owned stores and mirrors |
+    /// | `MACHINE/PROCESS` | in the process of that name | |
+    /// | `//STORE` | on the leader of that strong store, whose members all run the rules | a strong store |
+    /// | `none` | nowhere, so the rules only derive conclusions | |
+    ///
+    /// Every replica produces the same matches, so reactions over a replicated store are refused without this option.
     #[must_use]
     pub fn reacts(self, process: &str) -> Self {
-        self.change_rules(|ruling, leader_of| {
-            if let Some(store) = process.strip_prefix("//") {
-                let what = format!("{store:?} is not a valid store name");
-                *leader_of = Some(store.parse().map_err(mistake(what))?);
-                return Ok(());
-            }
-            *leader_of = None;
-            let what = format!("{process:?} is not a valid process name");
+        self.change_rules(|ruling| {
+            let what = format!("{process:?} must be here, none, MACHINE/PROCESS or //STORE");
             ruling.reacts = Some(process.parse().map_err(mistake(what))?);
             Ok(())
         })
@@ -142,7 +135,7 @@ impl StoreOptions {
     /// reacted within a minute.
     #[must_use]
     pub fn brake(self, reactions_max: u64) -> Self {
-        self.change_rules(|ruling, _| {
+        self.change_rules(|ruling| {
             ruling.reactions_max = Some(reactions_max);
             Ok(())
         })
@@ -153,7 +146,7 @@ impl StoreOptions {
     #[must_use]
     pub fn pace(mut self, reactions_per_minute: u64) -> Self {
         self.pace = NonZeroU64::new(reactions_per_minute);
-        self.change_rules(|_, _| match reactions_per_minute {
+        self.change_rules(|_| match reactions_per_minute {
             0 => Err(NodeError::new(
                 NodeErrorKind::Config,
                 "the pace of rules must be at least 1 reaction per minute",
@@ -170,7 +163,7 @@ impl StoreOptions {
         name: &str,
         function: impl Fn(&[Value]) -> Value + Send + Sync + 'static,
     ) -> Self {
-        self.change_rules(|ruling, _| {
+        self.change_rules(|ruling| {
             ruling.functions = std::mem::take(&mut ruling.functions).pure(name, function);
             Ok(())
         })
@@ -658,12 +651,9 @@ impl StoreOptions {
         added.map_err(mistake(format!("cannot bind resolver {resolver:?}")))
     }
 
-    fn change_rules(
-        self,
-        change: impl FnOnce(&mut Ruling, &mut Option<StoreName>) -> Result<(), NodeError>,
-    ) -> Self {
+    fn change_rules(self, change: impl FnOnce(&mut Ruling) -> Result<(), NodeError>) -> Self {
         self.change(|options| match &mut options.kind {
-            StoreKind::Rules { ruling, leader_of } => change(ruling, leader_of),
+            StoreKind::Rules { ruling } => change(ruling),
             _ => {
                 let message = "rule options require a store that was created with `rules`";
                 Err(NodeError::new(NodeErrorKind::Config, message))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::{NodeName, Path, Pattern, StoreName};
-use dhlrs_store::ForwardMode;
+use dhlrs_store::{ForwardMode, Reacts, StoreCatalog};
 use dhlrs_transport::{Registry, TransportUrl};
 
 use crate::config::store_kind::StoreKind;
@@ -66,6 +66,8 @@ pub(super) fn check_rules(
         named(|options| options.kind.mirroring().is_some()),
         named(|options| options.kind.cluster().is_some()),
     );
+    let replicas = named(|options| matches!(options.kind, StoreKind::Replicated));
+    let mut new = Vec::new();
     let paths = stores.iter().filter_map(|options| {
         Some((
             options.name.clone().ok()?,
@@ -74,7 +76,7 @@ pub(super) fn check_rules(
     });
     let paths: BTreeMap<StoreName, Path<'static>> = paths.collect();
     for options in stores {
-        let StoreKind::Rules { ruling, leader_of } = &mut options.kind else {
+        let StoreKind::Rules { ruling } = &mut options.kind else {
             continue;
         };
         ruling.calls = Some(functions.keys().cloned().collect());
@@ -86,7 +88,10 @@ pub(super) fn check_rules(
                     .to_owned(),
             ));
         }
-        let leader_of = leader_of.as_ref();
+        let leader_of = match &ruling.reacts {
+            Some(Reacts::LeaderOf(store)) => Some(store),
+            _ => None,
+        };
         if let Some(store) = leader_of.filter(|store| !strong.contains(*store)) {
             return Err(wrong(format!(
                 "reacts=//{store} needs a strong store of that name: add --cluster {store}"
@@ -115,7 +120,16 @@ pub(super) fn check_rules(
                 .check_zones()
                 .map_err(|error| wrong(error.to_string()))?;
         }
-        known.insert(name, dhlrs_store::rules_read(&rules));
+        known.insert(name.clone(), dhlrs_store::rules_read(&rules));
+        if !stored.iter().any(|found| found == name.as_str()) {
+            new.push((name, ruling.clone(), rules));
+        }
+    }
+    let mut catalog = StoreCatalog::new(known, mirrors);
+    (catalog.replicas, catalog.strong) = (replicas, strong);
+    for (name, ruling, rules) in new {
+        let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
+        ruling.check_reacts(&rules, &catalog).map_err(wrong)?;
     }
     Ok(())
 }

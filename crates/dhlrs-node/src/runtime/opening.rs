@@ -119,13 +119,7 @@ impl Driver {
             StoreKind::Stored | StoreKind::Owned | StoreKind::Replicated => {
                 engine.open_store(config, resolvers)
             }
-            StoreKind::Rules { ruling, leader_of } => match leader_of {
-                Some(strong) => {
-                    dhlrs_store::Store::ruled_by_leader(config, resolvers, ruling, strong)
-                        .map(|store| engine.add_rules(store))
-                }
-                None => engine.open_rules(config, resolvers, ruling),
-            },
+            StoreKind::Rules { ruling } => engine.open_rules(config, resolvers, ruling),
             StoreKind::Mirror(mirroring) => engine.open_mirror(config, resolvers, mirroring),
             StoreKind::Strong(cluster) => engine.open_strong(config, resolvers, cluster),
         };

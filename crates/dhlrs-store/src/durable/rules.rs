@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The part of a [`Ruling`](crate::Ruling) that the log stores in addition to the rule text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RuleOptions {
-    /// The process that executes reactions: a process name, or `//STORE` for the leader of a strong store.
+    /// The process that executes reactions: a process name, `none`, or `//STORE` for the leader of a strong store.
     pub(crate) reacts: Option<String>,
     pub(crate) reactions_max: Option<u64>,
 }

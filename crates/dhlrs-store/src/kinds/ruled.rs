@@ -16,6 +16,7 @@ mod leadership;
 mod memory;
 mod nodes;
 mod own_facts;
+pub(crate) mod placement;
 pub(crate) mod progress;
 mod queries;
 mod reactions;
@@ -44,6 +45,7 @@ use crate::kinds::ruled::leadership::Leading;
 use crate::kinds::ruled::memory::Shortage;
 pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
 use crate::kinds::ruled::own_facts::OwnFacts;
+use crate::kinds::ruled::placement::Reacts;
 use crate::kinds::ruled::sources::Sources;
 use crate::port::Source;
 use crate::port::provenance::WholeState;
@@ -71,8 +73,9 @@ pub struct Ruling {
     /// The text of a file with rules. It replaces the text in the store if the file has changed since it was loaded
     /// last. `None`: the stored text is kept.
     pub text: Option<String>,
-    /// The process that executes reactions. `None`: this process, unless the rules read a replicated store.
-    pub reacts: Option<NodeName>,
+    /// The process that executes reactions. `None`: the leader if the rules depend on a strong store, no process if
+    /// they depend on a replicated store, and otherwise this process.
+    pub reacts: Option<Reacts>,
     /// The per-rule rate limit. It limits both the number of due matches and the number of reactions per minute.
     /// `None`: rules are slowed to their pace, and never halted.
     pub reactions_max: Option<u64>,
@@ -84,11 +87,13 @@ pub struct Ruling {
 }
 
 impl Ruling {
-    /// `leader_of` is the strong store whose leader reacts.
-    pub(crate) fn options(&self, leader_of: Option<&StoreName>) -> RuleOptions {
-        let node = self.reacts.as_ref().map(ToString::to_string);
+    /// `node` is the name of this process.
+    pub(crate) fn options(&self, node: &NodeName) -> RuleOptions {
         RuleOptions {
-            reacts: leader_of.map(|store| format!("//{store}")).or(node),
+            reacts: self.reacts.as_ref().map(|reacts| match reacts {
+                Reacts::Here => node.to_string(),
+                other => other.to_string(),
+            }),
             reactions_max: self.reactions_max,
         }
     }

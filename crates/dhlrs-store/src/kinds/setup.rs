@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{GuardedEdit, SubscriberId};
-use dhlrs_path::StoreName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_rules::FunctionOptions;
 
 use crate::durable::rules::RuleOptions;
@@ -16,8 +16,6 @@ use crate::port::strong::Role;
 pub(crate) struct Setup {
     /// The configuration of the rules that produce the store's nodes. `None`: the process configures no rules.
     pub(crate) ruling: Option<Ruling>,
-    /// The strong store whose leader reacts for these rules. `None`: `ruling` specifies the reacting process.
-    pub(crate) leader_of: Option<StoreName>,
     /// The reactions per minute to which each rule is slowed. `None`: rules halt at the rate limit.
     pub(crate) pace: Option<std::num::NonZeroU64>,
     /// The functions of the process, keyed by name. `None`: they are unknown.
@@ -29,8 +27,8 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    pub(crate) fn rule_options(&self) -> Option<RuleOptions> {
-        Some(self.ruling.as_ref()?.options(self.leader_of.as_ref()))
+    pub(crate) fn rule_options(&self, node: &NodeName) -> Option<RuleOptions> {
+        Some(self.ruling.as_ref()?.options(node))
     }
 }
 

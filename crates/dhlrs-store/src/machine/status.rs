@@ -21,6 +21,12 @@ impl Store {
         self.kind.name().authority()
     }
 
+    /// Whether the store is a replica, or is to become one.
+    #[must_use]
+    pub fn is_replica(&self) -> bool {
+        self.kind.replica().is_some() || self.state.config.authority == Some(Authority::Replicated)
+    }
+
     /// Whether rules produce the tree.
     #[must_use]
     pub fn has_rules(&self) -> bool {

@@ -37,6 +37,10 @@ pub struct StoreCatalog {
     /// Each store, with the stores that its rules read.
     pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
     pub(crate) mirrors: BTreeSet<StoreName>,
+    /// The replicated stores.
+    pub replicas: BTreeSet<StoreName>,
+    /// The strong stores.
+    pub strong: BTreeSet<StoreName>,
     /// The stores that any rules read.
     read: BTreeSet<StoreName>,
 }
@@ -48,7 +52,7 @@ pub(crate) struct Backlog {
     bytes: usize,
 }
 
-/// The revisions of a store that are old history, which a replica received while catching up.
+/// The revisions of a store that are old history, which a new replica received in its first catch-up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CatchUp {
     /// The last revision after which more history was to come; 0 if there was no such revision.
@@ -68,6 +72,7 @@ impl StoreCatalog {
             read: stores.values().flatten().cloned().collect(),
             stores,
             mirrors,
+            ..Self::default()
         }
     }
 }

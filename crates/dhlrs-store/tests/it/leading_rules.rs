@@ -31,10 +31,10 @@ impl Member {
         config.logged = false;
         let ruling = Ruling {
             text: Some(text.to_owned()),
+            reacts: "//orders".parse().ok(),
             ..Ruling::default()
         };
-        let mut rules =
-            Store::ruled_by_leader(config, resolvers(), ruling, "orders".parse().unwrap()).unwrap();
+        let mut rules = Store::ruled(config, resolvers(), ruling).unwrap();
         rules.know_stores(&[("orders".parse().unwrap(), Default::default())].into());
         let mut member = Self {
             rules,

@@ -29,13 +29,7 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let mut prepared = Prepared::open(config(&args, json)).await?;
     directory::announce(prepared.directory(), false);
     let further = args.listen.get(1..).unwrap_or_default();
-    let builder = extended(
-        prepared.node_builder(),
-        &args,
-        &files,
-        prepared.node_name(),
-        further,
-    )?;
+    let builder = extended(prepared.node_builder(), &args, &files, further)?;
     let cluster = prepared.spawn(builder).await?;
     let Ok(node) = cluster.node() else {
         return Err(cluster.stopped().await.into());

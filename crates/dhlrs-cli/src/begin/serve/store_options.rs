@@ -3,16 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs::StoreOptions;
-use dhlrs_path::{NodeName, StoreName};
+use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
 
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::note;
 use crate::rules::rule_file;
-use crate::values::binding::{
-    MirrorOption, Persistence, Reacts, RulesOption, StoreKind, StoreOption,
-};
+use crate::values::binding::{MirrorOption, Persistence, RulesOption, StoreKind, StoreOption};
 
 const DEFAULT_STORE: &str = "main";
 
@@ -38,7 +36,7 @@ pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOpt
     }
 }
 
-pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failure> {
+pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
     let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
     for StoreOption {
         name,
@@ -102,12 +100,12 @@ pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptio
     }
     kinds
         .iter()
-        .map(|(name, kind)| store(args, node, name, *kind))
+        .map(|(name, kind)| store(args, name, *kind))
         .collect()
 }
 
 /// Configures a rule store from its rule file.
-fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
+fn ruled(name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
     let file = rules.file.display();
     let text = rule_file::text(&rules.file, None)?;
     let checked = Rules::parse_file(&file.to_string(), &text);
@@ -119,11 +117,8 @@ fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<Store
         note(&format!("{file}:{warning}"));
     }
     let mut options = StoreOptions::rules(name.as_str(), &text);
-    match &rules.reacts {
-        Some(Reacts::Here) => options = options.reacts(node.as_str()),
-        Some(Reacts::At(node)) => options = options.reacts(node.as_str()),
-        Some(Reacts::LeaderOf(store)) => options = options.reacts(&format!("//{store}")),
-        None => {}
+    if let Some(reacts) = &rules.reacts {
+        options = options.reacts(&reacts.to_string());
     }
     if let Some(brake) = rules.brake {
         options = options.brake(brake);
@@ -141,12 +136,7 @@ fn mirrored(name: &StoreName, mirror: &MirrorOption) -> StoreOptions {
     (mirror.or.iter()).fold(options, |options, store| options.or(&store.to_string()))
 }
 
-fn store(
-    args: &ServeArgs,
-    node: &NodeName,
-    name: &StoreName,
-    kind: StoreKind,
-) -> Result<StoreOptions, Failure> {
+fn store(args: &ServeArgs, name: &StoreName, kind: StoreKind) -> Result<StoreOptions, Failure> {
     let mut same = args.store.iter().filter(|store| store.name == *name);
     let mirror = same.clone().find_map(|store| store.mirror.as_ref());
     let fetches_attachments = same.clone().any(|store| store.fetches_attachments);
@@ -156,7 +146,7 @@ fn store(
     let mut options = match kind {
         _ if let Some(mirror) = mirror => mirrored(name, mirror),
         StoreKind::Owned => match rules {
-            Some(rules) => ruled(node, name, rules)?,
+            Some(rules) => ruled(name, rules)?,
             // The default store may already exist in the data directory, with a different kind.
             None if args.store.is_empty() => StoreOptions::found(name.as_str()),
             None => StoreOptions::owned(name.as_str()),

@@ -18,12 +18,9 @@ use crate::kinds::ruled::facts::{self, Facts};
 use crate::kinds::ruled::leadership::Leading;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
-use crate::kinds::ruled::{
-    FILE_ATTRIBUTE, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts,
-};
+use crate::kinds::ruled::{FILE_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts};
 use crate::migrate;
 use crate::port::{Output, Outputs};
-use crate::serving::forward::named;
 use crate::serving::readers::Readers;
 
 impl Ruled {
@@ -36,40 +33,21 @@ impl Ruled {
             .options
             .leader_of()
             .map(|store| Leading::new(store, own));
-        // All members need the same keys.
-        let of_cluster = (self.leading.as_ref()).map(|leading| {
-            named(
-                "dhlrs rule store 1",
-                format!("{}/{own}", leading.store).into_bytes(),
-            )
-        });
+        let own = own.clone();
         let tree = cx.state.head.bag.snapshot();
         let root = tree.root();
         let known = |name: &str| root.attribute(name).and_then(Value::as_text);
 
-        let id = known(ID_ATTRIBUTE).and_then(|id| id.parse::<dhlrs_rules::Key>().ok());
         let mut attributes = Attributes::new();
         let mut note = |name: &str, value: String| {
             if let Ok(name) = Name::new(name) {
                 attributes.insert(name, Value::from(value));
             }
         };
-        let id = id.map(|id| *id.as_bytes());
         let mut random = || u128::from(cx.state.random());
-        self.id = (of_cluster.or(id)).unwrap_or_else(|| (random() << 64 | random()).to_be_bytes());
-        if id.is_some_and(|id| id != self.id) {
-            concluded.warnings.push(format!(
-                "the cluster's leader runs the reactions from now on, without this node's records of earlier \
-                 reactions: current matches react again, facts stored by the rules are reset, and {} pending calls are dropped",
-                nodes::count(tree.root(), nodes::PENDING)
-            ));
-        }
-        if id != Some(self.id) {
-            note(
-                ID_ATTRIBUTE,
-                dhlrs_rules::Key::from_bytes(self.id).to_string(),
-            );
-        }
+        let identified = self.take_id(&own, &tree, (random() << 64 | random()).to_be_bytes());
+        concluded.edits.extend(identified.edits);
+        concluded.warnings.extend(identified.warnings);
         let mut text = tree
             .get(RULES_NODE)
             .and_then(Value::as_text)
@@ -83,7 +61,7 @@ impl Ruled {
             let hash = blake3::hash(file.as_bytes()).to_hex().to_string();
             if known(FILE_ATTRIBUTE).is_none_or(|known| {
                 known != hash && !migrate::is_hash_with_byte_order_mark(known, file)
-            }) && self.admits_file(file, &tree, &mut concluded)
+            }) && self.admits_file(cx, file, &tree, &mut concluded)
             {
                 note(FILE_ATTRIBUTE, hash);
                 if let Ok(path) = Path::parse(RULES_NODE) {
@@ -116,13 +94,20 @@ impl Ruled {
     }
 
     /// Whether a changed file may replace the stored rule set. Warns about the rules that this removes.
-    fn admits_file(&mut self, file: &str, tree: &Snapshot, concluded: &mut Concluded) -> bool {
+    fn admits_file(
+        &mut self,
+        cx: &RuleContext<'_>,
+        file: &str,
+        tree: &Snapshot,
+        concluded: &mut Concluded,
+    ) -> bool {
         let Ok(new) = Rules::parse(file) else {
             return true;
         };
         let stored = tree.get(RULES_NODE).and_then(Value::as_text);
         let old = stored.and_then(|text| Rules::parse(text).ok());
-        if let Err(error) = check_successor(old.as_ref(), &new, tree)
+        if let Err(error) =
+            check_successor(old.as_ref(), &new, tree).and_then(|()| self.leader_for(cx, &new))
             && stored != Some(file)
         {
             let problem = format!(
@@ -230,6 +215,15 @@ impl Ruled {
             |store| self.awaits(cx.readers, store) || self.sources.newest_revision(store).is_some();
         if !absent.is_empty() && (!begins || absent.iter().any(is_coming)) {
             return None;
+        }
+        if let Some(leading) = self.moves_to(cx, text) {
+            (self.leading, self.progress) = (leading, None);
+            self.begin_anew();
+            return Some(self.take_id(
+                &cx.state.config.name,
+                &cx.state.head.bag.snapshot(),
+                self.id,
+            ));
         }
         let skips = *skips && absent.is_empty();
         absent
@@ -477,19 +471,16 @@ impl Ruled {
         );
         self.ages.limit_by(text, &self.analysis);
         reasoner.hold(self.analysis.held_reactions(&self.stale));
+        // Another rule store may have begun or ceased to read a strong store.
+        if self.next.is_none()
+            && self
+                .reasoner
+                .as_ref()
+                .is_some_and(|own| self.moves_to(cx, own.rules()).is_some())
+        {
+            self.begin_anew();
+        }
         self.note_problems(cx)
-    }
-
-    /// Returns the warnings of a rule set in this store.
-    pub(super) fn warnings_of(&self, analysis: &Analysis) -> Vec<String> {
-        let is_idle =
-            self.options.reacts.is_none() && self.reads_replicas() && analysis.has_reactions();
-        let idle = is_idle.then(|| {
-            "these rules never react, because they read a store that other nodes hold too: specify the node that reacts \
-             with reacts=here or reacts=MACHINE/PROCESS, or the leader of a cluster with reacts=//STORE"
-                .to_owned()
-        });
-        idle.into_iter().chain(analysis.warnings()).collect()
     }
 
     /// Records the problems and the warnings of the active rule set, and returns those that are new.
@@ -506,6 +497,7 @@ impl Ruled {
             .into_iter()
             .filter(|name| known.is_some_and(|known| !known.contains_key(*name)));
         let mut problems = Vec::from_iter(self.file_problem.clone());
+        problems.extend(self.placement_problem(cx, rules));
         problems.extend(missing.map(no_function));
         problems.extend(rules.check_zones().err().map(|error| error.to_string()));
         for rule in self.analysis.held_reactions(&BTreeSet::new()) {
@@ -518,7 +510,7 @@ impl Ruled {
                 ));
             }
         }
-        let mut warnings = self.warnings_of(&self.analysis);
+        let mut warnings = Vec::from_iter(self.analysis.warnings());
         warnings.extend(
             rules
                 .restart_warnings()

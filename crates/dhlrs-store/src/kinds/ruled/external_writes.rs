@@ -126,6 +126,7 @@ impl Ruled {
             .get(RULES_NODE)
             .and_then(|text| Rules::parse(text.as_text()?).ok());
         check_successor(old.as_ref(), &rules, &tree)
+            .and_then(|()| self.leader_for(cx, &rules))
             .map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
         Ok(rules)
     }
@@ -139,9 +140,9 @@ impl Ruled {
         let ruling = Ruling::default();
         let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
         let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.catalog.stores);
-        let leader_of = self.leading.as_ref().map(|leading| &leading.store);
+        let leader_of = self.options.leader_of();
         let rules = rules.and_then(|rules| {
-            check_writes(&rules, &cx.readers.catalog.mirrors, leader_of).map(|()| rules)
+            check_writes(&rules, &cx.readers.catalog.mirrors, leader_of.as_ref()).map(|()| rules)
         });
         rules.map_err(|what| Refusal::new(RefusalKind::Invalid, what))
     }

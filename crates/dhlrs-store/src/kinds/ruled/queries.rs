@@ -94,10 +94,10 @@ impl Ruled {
         };
         let branch = Path::parse(argument(views::PATH))
             .map_err(|error| Refusal::new(RefusalKind::Invalid, error))?;
-        let node = match &self.options.reacts {
+        let node = match self.reacts_elsewhere() {
             _ if self.reacts() => Value::Null,
-            Some(node) => Value::from(node.as_str()),
-            None => return Ok(()),
+            Some(node) if node.parse() != Ok(super::Reacts::Nowhere) => Value::from(node),
+            _ => return Ok(()),
         };
         for rule in self
             .analysis
@@ -150,7 +150,7 @@ impl Ruled {
             &self.sources,
             &cx.readers.catalog.mirrors,
         );
-        let mut warnings = self.warnings_of(&analysis);
+        let mut warnings = Vec::from_iter(analysis.warnings());
         warnings.extend(own_facts::field_warnings(
             present.rules(),
             &rules,

@@ -38,7 +38,7 @@ impl Ruled {
                 .edits
                 .push(attribute(PACED_TEXT, Some(NEW.to_owned())));
         }
-        let Some(options) = cx.setup.rule_options() else {
+        let Some(options) = cx.setup.rule_options(&cx.state.config.node) else {
             return concluded;
         };
         self.pace = cx.setup.pace;

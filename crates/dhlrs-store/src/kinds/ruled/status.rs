@@ -44,7 +44,7 @@ impl Ruled {
                 .for_each(|(rule, view)| show_records(records, rule, view));
         }
         let problems = self.degradations(state, now, reasoner);
-        let reacts_at = self.options.reacts.as_ref().filter(|_| !self.reacts());
+        let reacts_at = self.reacts_elsewhere();
         let misfits = reasoner.misfits().into_iter().map(|mismatch| MismatchView {
             place: mismatch.place.to_string(),
             count: mismatch.count,
@@ -80,8 +80,8 @@ impl Ruled {
                 _ => HealthGrade::Degraded,
             },
             reacts: self.reacts(),
-            reacts_at: reacts_at.map(ToString::to_string),
-            node: reacts_at.map(|_| state.config.node.to_string()),
+            node: reacts_at.as_ref().map(|_| state.config.node.to_string()),
+            reacts_at,
             problems,
             warnings: [
                 self.warnings.clone(),

@@ -215,6 +215,12 @@ impl Ruled {
             )),
             (Role::Follows(Some(leader)), _) => {
                 let tree = &self.sources.get(store)?.tree;
+                let reacting = tree.get(leading.leader_path().as_str());
+                if reacting.and_then(Value::as_text) != Some(leader.as_str()) {
+                    return Some(format!(
+                        "reactions wait: the leader {leader} has not begun to run these rules, which each member must have"
+                    ));
+                }
                 let told = tree.stored_node(&leading.text_path())?.stored_value()?;
                 (*told != Value::from(format!("{:016x}", self.text_hash))).then(|| {
                     format!(
