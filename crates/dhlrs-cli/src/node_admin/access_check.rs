@@ -2,7 +2,9 @@
 
 use dhlrs::NodeHandle;
 use dhlrs_wire::RefusalKind;
-use dhlrs_wire::access::{AdminReply, AdminRequest, Principal, PrincipalKind, Right, holder_name};
+use dhlrs_wire::access::{
+    AdminReply, AdminRequest, Permit, Principal, PrincipalKind, Right, holder_name,
+};
 use serde_json::json;
 
 use crate::client::{Client, reports};
@@ -145,6 +147,17 @@ impl<'a> CheckTarget<'a> {
                 }
                 _ => return (Some(right), format!("has `{permit}`{guard}")),
             }
+        }
+        let works = |permit: &&Permit| {
+            permit.right == Right::Work && permit.covers(store, &self.target.path)
+        };
+        if let Some(permit) = principal
+            .permits()
+            .iter()
+            .find(works)
+            .filter(|_| self.is_here)
+        {
+            return (Some(Right::Work), format!("has `{permit}`"));
         }
         let lines = Vec::from_iter(
             principal

@@ -32,8 +32,8 @@ impl Tokens {
         Self::parse(&text_of(file.as_ref())?)
     }
 
-    /// Parses lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]…`. A token can have several. Lines that begin with `#`
-    /// are comments.
+    /// Parses lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]…` and `TOKEN [name=NAME] work [STORE[/FUNCTION]]…`.
+    /// A token can have several. Lines that begin with `#` are comments.
     ///
     /// A line has one right. To name a store that is called `read`, `write` or `admin`, add a slash, as in `read/`.
     ///
@@ -171,9 +171,9 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
                 return Err(wrong("an earlier line gives this token another name"));
             }
         }
-        if !matches!(words.peek(), Some(&("read" | "write"))) {
+        if !matches!(words.peek(), Some(&("read" | "write" | "work"))) {
             return Err(wrong(
-                "expected `read` or `write` after the token and its optional `name=NAME`",
+                "expected `read`, `write` or `work` after the token and its optional `name=NAME`",
             ));
         }
         permits.push(Permit::parse(words).map_err(wrong)?);

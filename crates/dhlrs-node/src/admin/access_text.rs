@@ -58,7 +58,12 @@ impl AccessText {
     pub(super) fn of_admin(admin: Option<PublicKey>) -> Self {
         let mut text = Self::default();
         if let Some(key) = admin {
-            text.push(key, None, None, &[Permit::ADMIN]);
+            text.append(KeyLine {
+                key,
+                name: None,
+                invited_until: None,
+                permit: Permit::ADMIN,
+            });
         }
         text
     }
@@ -152,7 +157,7 @@ impl AccessText {
             _ => self.of_key(key).find_map(|line| line.name.clone()),
         };
         let invited_until = self.of_key(key).find_map(|line| line.invited_until);
-        self.push(key, name, invited_until, permits);
+        self.push(key, name, invited_until, permits)?;
         Ok(())
     }
 
@@ -236,7 +241,7 @@ impl AccessText {
     ) -> Result<(), Refusal> {
         self.change(|line| line.invited_until.is_none() || line.name.as_ref() != Some(name));
         self.check_new(key)?;
-        self.push(key, Some(name.clone()), Some(until), permits);
+        self.push(key, Some(name.clone()), Some(until), permits)?;
         Ok(())
     }
 
@@ -326,7 +331,9 @@ impl AccessText {
         name: Option<NodeName>,
         invited_until: Option<Timestamp>,
         permits: &[Permit],
-    ) {
+    ) -> Result<(), Refusal> {
+        let checked = permits.iter().try_for_each(Permit::check_for_key);
+        checked.map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
         for permit in permits {
             let line = KeyLine {
                 key,
@@ -338,6 +345,7 @@ impl AccessText {
                 self.append(line);
             }
         }
+        Ok(())
     }
 
     pub(super) fn append(&mut self, line: KeyLine) {

@@ -6,17 +6,21 @@ use std::str::{FromStr, SplitWhitespace};
 use dhlrs_path::{Path, Step, StoreName};
 
 const NODES: &str = "nodes";
+/// The rights that cannot be scopes. `work` can, because stores with that name are older than the right.
 const RIGHTS: [&str; 3] = ["read", "write", "admin"];
 
-/// An access level. Each variant includes the rights of the earlier variants.
+/// An access level. From `Read` on, each variant includes the rights of the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Right {
+    /// Fetching the calls of functions. The path of a scope is a function's name. See
+    /// [`Principal::may_work`](super::Principal::may_work).
+    Work,
     Read,
     Write,
     Admin,
 }
 
-/// `read|write|admin [nodes] [STORE[/PATH]]...`
+/// `read|write|admin [nodes] [STORE[/PATH]]...`, or `work [STORE[/FUNCTION]]...`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permit {
     pub right: Right,
@@ -70,7 +74,7 @@ impl Permit {
             return Err("KEY=NAME must not contain spaces");
         }
         for word in words.clone().skip(1) {
-            if Self::is_right(word) {
+            if RIGHTS.contains(&word) {
                 return Err(Self::ONE_RIGHT);
             }
             if word.starts_with('#') {
@@ -88,25 +92,44 @@ impl Permit {
 
     #[must_use]
     pub fn is_right(word: &str) -> bool {
-        RIGHTS.contains(&word)
+        RIGHTS.contains(&word) || word == "work"
+    }
+
+    /// Checks that a key can have this permit.
+    ///
+    /// # Errors
+    ///
+    /// The right is `work`.
+    pub fn check_for_key(&self) -> Result<(), &'static str> {
+        if self.right == Right::Work {
+            return Err(
+                "a key cannot have the right `work`, because workers use HTTP: give it to an access token or a JWT",
+            );
+        }
+        Ok(())
     }
 
     /// Reads the words of a permit that a program has printed. They may name any store, even one that looks like a typo.
     fn from_words<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self, &'static str> {
         let right = match words.next() {
+            Some("work") => Right::Work,
             Some("read") => Right::Read,
             Some("write") => Right::Write,
             Some("admin") => Right::Admin,
-            _ => return Err("the right must be `read`, `write` or `admin`"),
+            _ => return Err("the right must be `read`, `write`, `work` or `admin`"),
         };
         let (nodes, places): (Vec<_>, Vec<_>) = words.partition(|word| *word == NODES);
         if right == Right::Admin && !places.is_empty() {
             return Err("`admin` cannot have scopes");
         }
-        let places = places
+        let places: Vec<PermitPlace> = places
             .into_iter()
             .map(str::parse)
             .collect::<Result<_, _>>()?;
+        let is_nested = |place: &PermitPlace| place.path.depth() > 1;
+        if right == Right::Work && (!nodes.is_empty() || places.iter().any(is_nested)) {
+            return Err("a scope of `work` must be STORE or STORE/FUNCTION, without `nodes`");
+        }
         Ok(Self {
             right,
             reaches_nodes: !nodes.is_empty(),
@@ -207,7 +230,7 @@ impl fmt::Display for PermitPlace {
         // The slash distinguishes a store name from a keyword of the access file.
         match self.path.is_root()
             && self.store.as_str() != NODES
-            && !Permit::is_right(self.store.as_str())
+            && !RIGHTS.contains(&self.store.as_str())
         {
             true => self.store.fmt(f),
             false => write!(f, "{}/{}", self.store, self.path),
@@ -238,6 +261,7 @@ impl fmt::Display for Permit {
 impl fmt::Display for Right {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Work => "work",
             Self::Read => "read",
             Self::Write => "write",
             Self::Admin => "admin",

@@ -114,6 +114,17 @@ impl Principal {
         !matches!(self.kind, Token | Jwt | Anonymous) || places.next().is_some()
     }
 
+    /// Whether the principal may fetch and settle the calls of a function, in a rule store of this node. A writer of the
+    /// store's rules may too, because it can read and remove those calls anyway.
+    #[must_use]
+    pub fn may_work(&self, store: &StoreName, function: &Path<'_>) -> bool {
+        let is_worker =
+            |permit: &Permit| permit.right == Right::Work && permit.covers(store, function);
+        self.kind == PrincipalKind::Anonymous
+            || self.writes_whole(store) && self.may_write_rules(store, true)
+            || self.permits.iter().any(is_worker)
+    }
+
     /// Whether the principal has any right at other nodes.
     #[must_use]
     pub fn reaches_nodes(&self) -> bool {

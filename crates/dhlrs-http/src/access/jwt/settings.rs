@@ -39,7 +39,7 @@ impl Settings {
         for (index, words) in words_of_lines(text) {
             let words = Vec::from_iter(words);
             let added = match words[..] {
-                ["if" | "read" | "write" | "admin", ..] => {
+                ["if" | "read" | "write" | "work" | "admin", ..] => {
                     Line::parse(lines[index]).map(|line| settings.lines.push(line))
                 }
                 _ => settings.add(&words, folder).map_err(str::to_owned),
