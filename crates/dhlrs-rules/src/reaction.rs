@@ -6,7 +6,7 @@ use dhlrs_path::Path;
 use crate::{Fields, Key, Record};
 
 /// The default timeout of a call, in ms. On timeout, the caller reports [`Outcome::NoAnswer`].
-pub const CALL_MS_MAX: u64 = 5_000;
+pub const CALL_MS_MAX: u64 = 300_000;
 
 /// The reaction of one match.
 #[derive(Clone, PartialEq, Debug)]

@@ -8,18 +8,14 @@ use crate::error::Failure;
 use crate::values::binding::usage;
 use crate::values::duration::parse_duration;
 
-/// The value of `--function-options`: `NAME:OPTION,…`. The options are `timeout=DURATION`, `tries=N`, `expires=DURATION`, `at-once=N`,
-/// `ordered` and `kill-group`.
+/// The value of `--function-options`: `NAME:OPTION,…`. The options are `timeout=DURATION`, `tries=N`, `expires=DURATION`, `at-once=N`
+/// and `ordered`. `kill-group` is valid, and has no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionSettings {
     /// The function name used in rules.
     pub name: String,
     /// The timeout, retry and concurrency options.
     pub options: FunctionOptions,
-    /// Whether a timeout also kills the program's child processes.
-    pub kills_group: bool,
-    /// Whether `ordered` was given.
-    pub is_ordered: bool,
 }
 
 /// The value of `--function-arg`: `NAME:ARGUMENT`.
@@ -36,7 +32,7 @@ impl FromStr for FunctionSettings {
 
     fn from_str(text: &str) -> Result<Self, Failure> {
         const HINT: &str = "write NAME:OPTION,…, such as sms:timeout=20s,tries=3; the other options are \
-         expires=DURATION, at-once=N, ordered and kill-group";
+         expires=DURATION, at-once=N and ordered";
         let wrong = |why: &str| usage(text, why.to_owned(), HINT);
         let count = |option: &str, value: &str, max: u32| {
             let count = value.parse().ok().filter(|count| (1..=max).contains(count));
@@ -79,8 +75,6 @@ impl FromStr for FunctionSettings {
         Ok(Self {
             name: name.to_owned(),
             options,
-            kills_group: given.contains("kill-group"),
-            is_ordered: given.contains("ordered"),
         })
     }
 }

@@ -9,7 +9,7 @@ use dhlrs_bag::Timestamp;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use url::Url;
 
 use super::connect::Connector;
@@ -18,6 +18,8 @@ use crate::error::{IoError, IoErrorKind};
 
 /// The maximum size of a response body in bytes.
 pub const HTTP_ANSWER_BYTES_MAX: usize = 256 << 10;
+/// The time in ms in which a delivery must connect, with TLS. An accepted request may take much longer.
+const CONNECT_MS_MAX: u64 = 15_000;
 
 /// Sends JSON to a URL with POST, over HTTP/1.1. [`send`](Self::send) follows no redirect.
 ///
@@ -170,7 +172,13 @@ impl HttpPost {
         let mut url = self.url.clone();
         let mut redirects = 0;
         loop {
-            let connection = self.connector.connect(&url).await?;
+            let connecting = self.connector.connect(&url);
+            let connection = timeout(Duration::from_millis(CONNECT_MS_MAX), connecting).await;
+            let connection = connection.map_err(|_| {
+                let message =
+                    format!("the server did not accept a connection within {CONNECT_MS_MAX} ms");
+                IoError::new(IoErrorKind::Unavailable, message)
+            })??;
             let sent = exchange::deliver(connection, &url, headers, body.clone(), limits);
             let (answer, headers, is_cut) = sent.await?;
             let location = exchange::text(&headers, LOCATION);

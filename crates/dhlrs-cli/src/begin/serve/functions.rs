@@ -31,14 +31,10 @@ const BODY_MARGIN_MS: u64 = 100;
 struct Program {
     file: PathBuf,
     arguments: Vec<String>,
-    kills_group: bool,
 }
 
-/// A running program. It is killed if its call is cancelled.
-struct Running {
-    child: Child,
-    kills_group: bool,
-}
+/// A running program. If its call is cancelled, it is killed together with its process group.
+struct Running(Child);
 
 /// Registers the functions of `--function`.
 pub(super) fn with_functions(
@@ -46,14 +42,23 @@ pub(super) fn with_functions(
     args: &ServeArgs,
 ) -> Result<NodeBuilder, Failure> {
     check_names(args)?;
+    for settings in &args.function_options {
+        if args
+            .function
+            .iter()
+            .all(|function| function.name != settings.name)
+        {
+            builder = builder.worker_function(&settings.name, settings.options);
+        }
+    }
     for function in &args.function {
         let target = &function.target;
         let settings = args
             .function_options
             .iter()
             .find(|settings| settings.name == function.name);
-        let (options, kills_group) = settings
-            .map(|settings| (settings.options, settings.kills_group))
+        let options = settings
+            .map(|settings| settings.options)
             .unwrap_or_default();
         let arguments = args
             .function_arg
@@ -64,18 +69,16 @@ pub(super) fn with_functions(
             let program = Arc::new(Program {
                 file: program(target)?,
                 arguments,
-                // Otherwise, a child process of a timed-out attempt could deliver its call out of order.
-                kills_group: kills_group || settings.is_some_and(|settings| settings.is_ordered),
             });
             builder = builder.function_with(&function.name, options, move |call| {
                 run(program.clone(), call)
             });
             continue;
         }
-        if kills_group || !arguments.is_empty() {
+        if !arguments.is_empty() {
             let why = format!("the function {} is a URL", function.name);
             return Err(Failure::new(FailureKind::Usage, why)
-                .hint("--function-arg and kill-group apply only to programs"));
+                .hint("--function-arg applies only to programs"));
         }
         if target
             .split_once("://")
@@ -126,16 +129,9 @@ fn check_names(args: &ServeArgs) -> Result<(), Failure> {
             "list all options of the function in one flag, separated by commas",
         );
     }
-    if !cfg!(unix)
-        && args
-            .function_options
-            .iter()
-            .any(|settings| settings.kills_group)
-    {
-        return usage(
-            "this system has no process groups".to_owned(),
-            "leave kill-group out",
-        );
+    // Workers can fetch the calls of any function, but only over HTTP.
+    if args.web.http.is_some() {
+        set_up.clear();
     }
     set_up.extend(args.function_arg.iter().map(|given| &given.name));
     match set_up.difference(&known).next() {
@@ -183,11 +179,9 @@ async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, Functi
     });
     let files = files.await.unwrap_or_else(|cause| Err(cause.into()));
     let (input, (output, errors), written) = files.map_err(failed)?;
-    let (mut command, kills_group) = (Command::new(&program.file), program.kills_group);
+    let mut command = Command::new(&program.file);
     #[cfg(unix)]
-    if kills_group {
-        command.process_group(0);
-    }
+    command.process_group(0);
     let child = command
         .args(&program.arguments)
         .env("TRACEPARENT", traceparent)
@@ -201,8 +195,8 @@ async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, Functi
         .kill_on_drop(true)
         .spawn()
         .map_err(failed)?;
-    let mut running = Running { child, kills_group };
-    let status = running.child.wait().await.map_err(failed)?;
+    let mut running = Running(child);
+    let status = running.0.wait().await.map_err(failed)?;
     if status.success() {
         let is_cut = output
             .metadata()
@@ -226,7 +220,7 @@ impl Drop for Running {
         use rustix::process::{Pid, Signal, kill_process_group};
 
         // The child keeps its process id until it is reaped, so the id cannot belong to another group.
-        let id = self.child.id().filter(|_| self.kills_group);
+        let id = self.0.id();
         if let Some(group) = id.and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
             // The process group may have exited already.
             let _ = kill_process_group(group, Signal::KILL);
