@@ -491,9 +491,13 @@ fn write_status(view: &RulesView, text: &mut String) {
         }
     }
     for (name, function) in &view.functions {
+        let workers = function
+            .workers
+            .map(|count| counted(count, "worker") + ", ");
         let _ = writeln!(
             text,
-            "function {name}: {}, {}, the last took {} ms, the longest {} ms",
+            "function {name}: {}{}, {}, the last took {} ms, the longest {} ms",
+            workers.unwrap_or_default(),
             counted(function.calls, "call"),
             counted(function.failures, "failure"),
             function.last_ms,

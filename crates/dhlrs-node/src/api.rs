@@ -18,4 +18,5 @@ pub(crate) mod read;
 pub(crate) mod replica;
 pub(crate) mod request;
 pub(crate) mod search;
+mod work;
 pub(crate) mod write;

@@ -132,6 +132,8 @@ pub use mailbox::strong_port::StrongPort;
 #[doc(hidden)]
 pub use mailbox::update_queues::{UpdateQueues, UpdateTurn};
 #[doc(hidden)]
+pub use mailbox::work::{WorkerAttempt, WorkerPoll};
+#[doc(hidden)]
 pub use net::linker::Linker;
 pub use node::Node;
 pub use node::builder::NodeBuilder;

@@ -10,3 +10,4 @@ pub(crate) mod strong_port;
 pub(crate) mod turn_times;
 pub(crate) mod turns;
 pub(crate) mod update_queues;
+pub(crate) mod work;

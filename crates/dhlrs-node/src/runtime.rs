@@ -1,5 +1,6 @@
 //! The task that drives the engine, and the tasks that it starts.
 
+mod desk;
 pub(crate) mod driver;
 pub(crate) mod function_tasks;
 pub(crate) mod log_limit;
@@ -8,3 +9,4 @@ pub(crate) mod outputs;
 pub(crate) mod resolver_tasks;
 mod stopwatch;
 pub(crate) mod watchdog;
+pub(crate) mod work;

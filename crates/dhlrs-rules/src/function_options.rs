@@ -125,7 +125,9 @@ impl FunctionOptions {
             .unwrap_or(CALLS_MAX)
     }
 
-    pub(crate) const fn is_fetched(&self) -> bool {
+    /// Whether workers fetch the calls.
+    #[doc(hidden)]
+    pub const fn is_fetched(&self) -> bool {
         self.fetched_max.is_some()
     }
 

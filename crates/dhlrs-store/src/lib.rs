@@ -102,6 +102,7 @@ pub use kinds::ruled::external_writes::{check_writes, rules_read};
 pub use kinds::ruled::facts::rules_facts;
 pub use kinds::ruled::placement::Reacts;
 pub use kinds::ruled::restores::RESTORED_WITH_REACTIONS;
+pub use kinds::ruled::workers::Workers;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 pub use machine::old_replicas::ReturnProgress;

@@ -131,7 +131,7 @@ pub struct MismatchView {
 }
 
 /// The calls of one function.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct FunctionView {
     /// The total number of calls.
     pub calls: u64,
@@ -144,6 +144,9 @@ pub struct FunctionView {
     /// The total duration of all calls, in ms.
     #[serde(default)]
     pub total_ms: u64,
+    /// The number of connected workers. `None`: the node defines the function itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workers: Option<u64>,
 }
 
 /// The status of one rule. The counts are `None` if the rule has no reaction.

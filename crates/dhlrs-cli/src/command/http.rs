@@ -20,7 +20,7 @@ pub struct HttpArgs {
     ///
     /// Each line is `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`. If a line lists no stores, the token is
     /// valid for all stores on this node. The word `nodes` extends the token's rights to the nodes reachable through
-    /// this node.
+    /// this node. `TOKEN work STORE/FUNCTION` lets a worker fetch the calls of a function.
     #[arg(long, value_name = "FILE", requires = "http")]
     pub http_tokens: Option<PathBuf>,
     /// Accepts JWTs from the issuer configured in this file; keep the file private, e.g. mode 0600

@@ -230,13 +230,15 @@ pub struct ServeArgs {
     /// than once. Retries carry the same `key`, so the function can detect duplicates.
     ///
     /// With mqtt://HOST/TOPIC, each call is a message, and arguments fill the {…} of the topic.
+    ///
+    /// The calls of any other function wait for workers, which fetch them over --http.
     #[arg(long, value_name = "NAME=PROGRAM|URL")]
     pub function: Vec<FunctionOption>,
     /// Sets the call options of a function, e.g. sms:timeout=20s,tries=3 (repeatable)
     ///
-    /// `timeout=DURATION` limits each attempt; the default is 5s. `tries=N` gives up after N attempts instead of retrying for a
+    /// `timeout=DURATION` limits each attempt; the default is 5m. `tries=N` gives up after N attempts instead of retrying for a
     /// day. `expires=DURATION` gives up on a call of that age. `at-once=N` limits the number of concurrent calls. `ordered` starts a
-    /// call only after all earlier calls have finished. `kill-group` kills the program's whole process group on timeout.
+    /// call only after all earlier calls have finished.
     #[arg(long, value_name = "NAME:OPTION,…")]
     pub function_options: Vec<FunctionSettings>,
     /// Passes an extra argument to a function's program, without shell expansion (repeatable)

@@ -29,6 +29,7 @@ use crate::server::{batch, link};
 use crate::state::Api;
 use crate::state::large_bodies::LARGE_BYTES_MIN;
 use crate::stream::bundle;
+use crate::write::work;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -52,6 +53,7 @@ enum Route {
     Tree,
     Transaction,
     Evaluation,
+    Work,
     Streams,
     Batch,
     /// The URL of a store that lacks [`V2`].
@@ -81,6 +83,8 @@ const ROUTES: &[(&str, Route)] = &[
         "/nodes/{machine}/{process}/transactions/{store}",
         Route::Transaction,
     ),
+    ("/rules/{store}/work/{function}", Route::Work),
+    ("/rules/{store}/work/{function}/{attempt}", Route::Work),
     ("/rules/{store}/evaluate", Route::Evaluation),
     (
         "/nodes/{machine}/{process}/rules/{store}/evaluate",
@@ -198,13 +202,13 @@ async fn dispatch(
             message,
         ));
     }
-    // A batch of reads must not wait for writes, and one of writes has its own limit.
-    let is_small_batch = route == Route::Batch
+    // A batch of reads must not wait for writes, and one of writes has its own limit. So do the polls of workers.
+    let is_exempt = matches!(route, Route::Batch | Route::Work)
         && body
             .size_hint()
             .exact()
             .is_some_and(|bytes| bytes <= LARGE_BYTES_MIN as u64);
-    let _turn = if request.method.is_safe() || is_small_batch {
+    let _turn = if request.method.is_safe() || is_exempt {
         None
     } else {
         api.bodies.acquire().await.ok()
@@ -262,6 +266,11 @@ async fn dispatch(
             access::check_place(principal()?, Right::Read, &target, &Path::ROOT)?;
             Box::pin(evaluate(api, &target.store, request, body)).await
         }
+        Route::Work => {
+            let principal = principal()?;
+            parameters()?.only(&[])?;
+            Box::pin(work::execute(api, principal, request, body)).await
+        }
         Route::Batch => {
             let store = target()?.store;
             parameters()?.only(&[])?;
@@ -283,7 +292,7 @@ impl Route {
     fn mounts(self) -> Vec<(&'static str, Self)> {
         match self {
             Self::Page | Self::Files | Self::Link | Self::Unversioned => vec![("", self)],
-            Self::Streams | Self::Batch => vec![(V2, self)],
+            Self::Streams | Self::Batch | Self::Work => vec![(V2, self)],
             Self::Stores | Self::Tree | Self::Transaction => {
                 vec![(V2, self), ("", Self::Unversioned)]
             }
@@ -301,7 +310,9 @@ impl Route {
     const fn methods(self) -> &'static str {
         match self {
             Self::Tree | Self::Unversioned => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
-            Self::Transaction | Self::Evaluation | Self::Streams | Self::Batch => "POST, OPTIONS",
+            Self::Transaction | Self::Evaluation | Self::Streams | Self::Batch | Self::Work => {
+                "POST, OPTIONS"
+            }
             _ => "GET, HEAD, OPTIONS",
         }
     }

@@ -16,6 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::config::store_options::StoreOptions;
 use crate::error::{NodeError, NodeErrorKind};
+use crate::mailbox::work::{DeskName, WorkRequest};
 
 /// The capacity of the driver's command queue.
 pub(crate) const COMMANDS_MAX: usize = 1_024;
@@ -77,6 +78,8 @@ pub(crate) enum Command {
     Shutdown(oneshot::Sender<()>),
     /// A channel that an HTTP server has accepted.
     Upgraded(Box<dyn Channel>),
+    /// A request of a worker.
+    Work(Box<(DeskName, WorkRequest)>),
 }
 
 /// How a connection that we opened has ended.
@@ -136,6 +139,7 @@ impl std::fmt::Debug for Command {
             Self::TurnedAway(_) => "TurnedAway",
             Self::Topic { .. } => "Topic",
             Self::Shutdown(_) => "Shutdown",
+            Self::Work(_) => "Work",
         })
     }
 }

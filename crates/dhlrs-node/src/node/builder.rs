@@ -72,6 +72,8 @@ pub struct NodeBuilder {
     pub(crate) functions: BTreeMap<String, Function>,
     /// The URL and the options of each function that publishes its calls.
     pub(crate) command_functions: BTreeMap<String, (String, FunctionOptions)>,
+    /// The options of functions whose calls workers fetch.
+    pub(crate) worker_functions: BTreeMap<String, FunctionOptions>,
     pub(crate) skips_replay: bool,
 }
 
@@ -114,6 +116,7 @@ impl NodeBuilder {
             started: Arc::default(),
             functions: BTreeMap::new(),
             command_functions: BTreeMap::new(),
+            worker_functions: BTreeMap::new(),
             skips_replay: false,
         }
     }
@@ -416,7 +419,7 @@ impl NodeBuilder {
     }
 
     /// Registers a function that the [`rules`](StoreOptions::rules) of this node's stores call by that name. Its answer
-    /// is a string, or JSON. A call times out after five seconds. After a crash a call may be retried, with the same
+    /// is a string, or JSON. A call times out after five minutes. After a crash a call may be retried, with the same
     /// idempotency key.
     pub fn function<F, R>(self, name: &str, run: F) -> Self
     where
@@ -445,6 +448,14 @@ impl NodeBuilder {
     pub fn command_function(mut self, name: &str, url: &str, options: FunctionOptions) -> Self {
         self.command_functions
             .insert(name.to_owned(), (url.to_owned(), options));
+        self
+    }
+
+    /// Sets the options of a function that is not registered, so that workers fetch its calls over HTTP. Without a timeout in the
+    /// options, an attempt lasts as long as its worker is connected.
+    pub fn worker_function(mut self, name: &str, options: FunctionOptions) -> Self {
+        self.worker_functions
+            .insert(name.to_owned(), options.fetched(0));
         self
     }
 

@@ -11,7 +11,6 @@ use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::DataDirectory;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::net::transports::{message_broker, url};
-use crate::runtime::function_tasks::Function;
 use crate::topics::TopicUse;
 use crate::topics::messages::levels::{TopicMap, are_nested};
 
@@ -42,13 +41,9 @@ pub(super) fn check_member(
     Err(NodeError::new(NodeErrorKind::Config, mistake))
 }
 
-/// Refuses invalid rules, and rules that use a missing store or function. `stored` lists the stores of the data
+/// Refuses invalid rules, and rules that use a missing store. `stored` lists the stores of the data
 /// directory.
-pub(super) fn check_rules(
-    stores: &mut [StoreOptions],
-    stored: &[String],
-    functions: &BTreeMap<String, Function>,
-) -> Result<(), NodeError> {
+pub(super) fn check_rules(stores: &mut [StoreOptions], stored: &[String]) -> Result<(), NodeError> {
     let names = stores.iter().map(|options| options.name.clone());
     let names: BTreeSet<StoreName> = names.collect::<Result<_, _>>()?;
     let mut known: BTreeMap<StoreName, BTreeSet<StoreName>> = names
@@ -79,7 +74,6 @@ pub(super) fn check_rules(
         let StoreKind::Rules { ruling } = &mut options.kind else {
             continue;
         };
-        ruling.calls = Some(functions.keys().cloned().collect());
         let name = options.name.clone()?;
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
         if options.pace.is_some() && ruling.reactions_max.is_some() {

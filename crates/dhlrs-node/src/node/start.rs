@@ -1,6 +1,7 @@
 //! Starts a node. If a step fails, the earlier steps are cleaned up.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::mem::take;
 use std::path::Path as FilePath;
 use std::sync::Arc;
@@ -62,6 +63,7 @@ use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
+use crate::runtime::work::Desks;
 use crate::setup::merging::Merge;
 use crate::supervisor::Tasks;
 use crate::topics::TopicTask;
@@ -131,11 +133,13 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         resolvable,
         inviter: joined.as_ref().and_then(|joined| joined.url.key()),
     };
-    let functions = builder
-        .functions
-        .iter()
-        .map(|(name, function)| (name.clone(), function.options))
-        .collect();
+    let mut functions = builder.worker_functions.clone();
+    functions.extend(
+        builder
+            .functions
+            .iter()
+            .map(|(name, function)| (name.clone(), function.options)),
+    );
     let (mut driver, ends) = wire_driver(&mut builder, parts, &network, &plan)?;
     if let Some(rights) = &access {
         let is_member = matches!(rights, Rights::Cluster(_));
@@ -448,6 +452,10 @@ fn wire_driver(
         neighbours: neighbours.clone(),
         resolvers: ResolverTasks::new(take(&mut builder.code)),
         functions: FunctionTasks::new(take(&mut builder.functions)),
+        desks: Desks::new(
+            take(&mut builder.worker_functions),
+            RandomState::new().hash_one(()),
+        ),
         state: State::new(),
         watchdog: Watchdog::start(shared.turn_times.clone()).map_err(|error| {
             let what = format!("cannot start the thread of the watchdog: {error}");

@@ -47,7 +47,7 @@ impl StorePlan {
             .map(DataDirectory::stores)
             .transpose()?
             .unwrap_or_default();
-        check_rules(&mut stores, &stored, &builder.functions)?;
+        check_rules(&mut stores, &stored)?;
         check_exact_forwards(&stores)?;
         warn_of_lacking_targets(&builder.name, &stores);
         let any = check_member(&stores, listens, builder.root_key.is_some())?;

@@ -33,6 +33,7 @@ use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
+use crate::runtime::work::{Desks, SWEEP_MS};
 use crate::supervisor::{Supervisor, joined};
 
 /// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
@@ -70,6 +71,7 @@ pub(crate) struct Driver {
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,
+    pub(crate) desks: Desks,
     pub(crate) state: State,
     pub(crate) watchdog: Watchdog,
     /// `None`: this node asks for no heartbeats.
@@ -169,6 +171,8 @@ impl Driver {
     async fn serve(&mut self) -> oneshot::Sender<()> {
         let mut look = interval(Duration::from_millis(LOOK_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut sweep = interval(Duration::from_millis(SWEEP_MS));
+        sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             // Handle due timers first, so that rules without a log start before the first request.
             let due = self.engine.next_wake_ms();
@@ -205,6 +209,7 @@ impl Driver {
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
+                _ = sweep.tick(), if !self.desks.open.is_empty() => self.sweep_desks(),
             }
         }
     }
@@ -364,6 +369,7 @@ impl Driver {
                 let _ = opened.send(link);
                 self.handle(Input::Tick);
             }
+            Command::Work(work) => self.serve_worker(self.clock.now().monotonic_ms, work.0, work.1),
             Command::Shutdown(_) => {}
         }
     }

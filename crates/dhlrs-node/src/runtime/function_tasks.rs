@@ -48,6 +48,16 @@ pub(crate) struct Function {
 }
 
 impl FunctionCall {
+    pub(crate) fn new(key: String, arguments: Fields) -> Self {
+        let arguments = arguments
+            .into_iter()
+            .map(|(name, value)| (name.to_string(), value));
+        Self {
+            key,
+            arguments: arguments.collect(),
+        }
+    }
+
     /// The value of an argument. An object or a nested list is opaque here: read it from [`to_json`](Self::to_json).
     #[must_use]
     pub fn argument(&self, name: &str) -> Option<&Value> {
@@ -135,31 +145,23 @@ impl FunctionTasks {
         }
     }
 
-    /// Starts a call. Each store limits its calls in flight.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.functions.contains_key(name)
+    }
+
+    /// Starts a call of a registered function. Each store limits its calls in flight.
     pub(crate) fn start(
         &mut self,
         (store, errand): (StoreName, ErrandId),
         name: String,
-        key: String,
-        arguments: Fields,
+        call: FunctionCall,
     ) {
-        let function = self.functions.get(&name).cloned();
-        let arguments = arguments.into_iter();
-        let call = FunctionCall {
-            key,
-            arguments: arguments
-                .map(|(name, value)| (name.to_string(), value))
-                .collect(),
+        let Some(function) = self.functions.get(&name).cloned() else {
+            return;
         };
         let span = info_span!(target: "dhlrs::rules", "reaction", %store, function = %name, trace_id = %call.trace_id());
         // Call the function inside the task, so that even a panic before its first `await` is confined to the task.
         let attempt = async move {
-            let Some(function) = function else {
-                let why = format!(
-                    "this process has no function {name}: start it with --function {name}=PROGRAM"
-                );
-                return Outcome::NoAnswer { why: why.into() };
-            };
             let outcome = function.call(&name, call).await;
             debug!(target: "dhlrs::rules", has_answer = matches!(outcome, Outcome::Answered { .. }), "the call has ended");
             outcome

@@ -15,6 +15,7 @@ use crate::disk::{Disk, Job};
 use crate::mailbox::command::{AdminCall, Dial, DialEnd, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::runtime::driver::{Connection, Driver};
+use crate::runtime::function_tasks::FunctionCall;
 
 impl Connection {
     /// Passes the unsent frames to the connection's task. Returns `false` if the queue is full.
@@ -215,8 +216,13 @@ impl Driver {
                 key,
                 arguments,
             } => {
-                self.functions
-                    .start((store, errand), function, key, arguments);
+                let call = FunctionCall::new(key, arguments);
+                if self.functions.has(&function) {
+                    self.functions.start((store, errand), function, call);
+                } else {
+                    let now_ms = self.clock.now().monotonic_ms;
+                    self.desks.offer(now_ms, (store, function), errand, &call);
+                }
             }
             Output::Log { store, line } => self.state.log.line(store.as_str(), &line),
             Output::Decided { store, line } => {

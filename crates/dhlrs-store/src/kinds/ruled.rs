@@ -25,6 +25,7 @@ mod runner;
 mod settings;
 mod sources;
 mod status;
+pub(crate) mod workers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
@@ -81,9 +82,6 @@ pub struct Ruling {
     pub reactions_max: Option<u64>,
     /// Pure functions that the rules may use.
     pub functions: Functions,
-    /// The names of the functions that rules may call. `None`: the names are unknown, so calls to any function are
-    /// accepted.
-    pub calls: Option<BTreeSet<String>>,
 }
 
 impl Ruling {
@@ -169,7 +167,7 @@ pub(crate) struct Ruled {
     history: BTreeMap<StoreName, CatchUp>,
     /// Whether the rules have processed old revisions from a source store that is still catching up.
     has_history: bool,
-    /// Problems of the rule set, such as a missing function, that remain until another rule set is activated.
+    /// Problems of the rule set, such as an unknown time zone, that remain until another rule set is activated.
     problems: Vec<String>,
     /// Why the changed file was not loaded. `None`: the file was loaded, or another rule set has been written since.
     file_problem: Option<String>,
@@ -186,6 +184,8 @@ pub(crate) struct Ruled {
     /// Monotonic time in ms at which each call in flight began.
     calls_began_ms: BTreeMap<ErrandId, u64>,
     call_times: BTreeMap<String, CallTimes>,
+    /// The number of workers for each called function that the process does not define.
+    workers: BTreeMap<String, usize>,
     ages: Ages,
     /// `None`: no rule is stopped for lack of memory.
     shortage: Option<Shortage>,

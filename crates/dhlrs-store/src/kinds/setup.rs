@@ -9,6 +9,7 @@ use dhlrs_rules::FunctionOptions;
 use crate::durable::rules::RuleOptions;
 use crate::kinds::mirror::Mirroring;
 use crate::kinds::ruled::Ruling;
+use crate::kinds::ruled::workers::Workers;
 use crate::port::strong::Role;
 
 /// The configuration that the process supplies. It does not depend on the log.
@@ -20,6 +21,8 @@ pub(crate) struct Setup {
     pub(crate) pace: Option<std::num::NonZeroU64>,
     /// The functions of the process, keyed by name. `None`: they are unknown.
     pub(crate) functions: Option<BTreeMap<String, FunctionOptions>>,
+    /// The connected workers, keyed by their function.
+    pub(crate) workers: BTreeMap<String, Workers>,
     /// The role of the process in each of its strong stores.
     pub(crate) roles: BTreeMap<StoreName, Role>,
     /// The mirror configuration. `None`: the process configures no source.

@@ -10,6 +10,7 @@ use dhlrs_wire::Extra;
 use crate::kinds::Kind;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::ruled::Ruled;
+use crate::kinds::ruled::workers::Workers;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
 
@@ -192,5 +193,14 @@ impl Store {
     /// Registers the functions of the process with their options.
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.setup.functions = Some(functions.clone());
+    }
+
+    /// Records the workers of a function that the process does not define. The rules act on it at the next input.
+    pub fn set_workers(&mut self, function: &str, workers: Workers) {
+        self.setup.workers.insert(function.to_owned(), workers);
+        self.setup.workers.retain(|_, workers| workers.count > 0);
+        if let Kind::Ruled(ruled) = &mut self.kind {
+            ruled.note_workers(&self.setup);
+        }
     }
 }

@@ -6,18 +6,17 @@ use std::num::NonZeroU64;
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{
-    Changes, FunctionOptions, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step,
-};
+use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::Concluded;
 use crate::kinds::ruled::analysis::Analysis;
-use crate::kinds::ruled::external_writes::{check_successor, no_function, rules_read};
+use crate::kinds::ruled::external_writes::{check_successor, rules_read};
 use crate::kinds::ruled::facts::{self, Facts};
 use crate::kinds::ruled::leadership::Leading;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
+use crate::kinds::ruled::workers::set_up_functions;
 use crate::kinds::ruled::{FILE_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts};
 use crate::migrate;
 use crate::port::{Output, Outputs};
@@ -369,11 +368,13 @@ impl Ruled {
                 changes.extend(facts::all(&rules, rules.types(), &self.sources));
                 let restored = self.restored(cx, rules, &tree)?;
                 let reasoner = self.reasoner.insert(Box::new(restored));
+                self.workers = set_up_functions(reasoner, None, cx.setup);
                 begin(reasoner);
                 reasoner.step(time, changes)
             }
             Some(reasoner) => {
                 let changes = facts::all(&rules, reasoner.missing(&rules), &self.sources);
+                self.workers = set_up_functions(reasoner, Some(&rules), cx.setup);
                 begin(reasoner);
                 reasoner.replace(time, rules, changes).ok()?
             }
@@ -397,15 +398,6 @@ impl Ruled {
         let mut reasoner =
             Reasoner::with_options(rules, self.functions.clone(), Options::of_store(self.id))
                 .ok()?;
-        if let Some(known) = &cx.setup.functions {
-            let called = reasoner.rules().called().into_iter().map(str::to_owned);
-            for function in Vec::from_iter(called) {
-                reasoner.set_function_options(&function, FunctionOptions::new().fetched(0));
-            }
-            for (function, options) in known {
-                reasoner.set_function_options(function, *options);
-            }
-        }
         if self.options.reactions_max.is_none() {
             reasoner.set_pace(self.pace.or(NonZeroU64::new(REACTIONS_MAX)));
         }
@@ -488,17 +480,9 @@ impl Ruled {
         let Some(reasoner) = &self.reasoner else {
             return Vec::new();
         };
-        let (rules, known) = (
-            reasoner.rules(),
-            cx.setup.functions.as_ref().filter(|_| self.reacts()),
-        );
-        let missing = rules
-            .called()
-            .into_iter()
-            .filter(|name| known.is_some_and(|known| !known.contains_key(*name)));
+        let rules = reasoner.rules();
         let mut problems = Vec::from_iter(self.file_problem.clone());
         problems.extend(self.placement_problem(cx, rules));
-        problems.extend(missing.map(no_function));
         problems.extend(rules.check_zones().err().map(|error| error.to_string()));
         for rule in self.analysis.held_reactions(&BTreeSet::new()) {
             if reasoner

@@ -174,13 +174,6 @@ impl Ruling {
         let rules = Rules::parse(text).map_err(|error| error.to_string())?;
         let checked = rules.check_functions(&self.functions);
         checked.map_err(|error| error.to_string())?;
-        let is_missing = |called: &&str| {
-            let calls = self.calls.as_ref();
-            calls.is_some_and(|calls| !calls.contains(*called))
-        };
-        if let Some(missing) = rules.called().into_iter().find(is_missing) {
-            return Err(no_function(missing));
-        }
         check_sources(&rules, name, stores)?;
         Ok(rules)
     }
@@ -194,13 +187,6 @@ pub(super) fn check_successor(
 ) -> Result<(), String> {
     new.check_zones().map_err(|error| error.to_string())?;
     old.map_or(Ok(()), |old| own_facts::check_kept(old, new, tree))
-}
-
-pub(super) fn no_function(name: &str) -> String {
-    format!(
-        "its rules call {name}, and this process has no such function: start it with --function {name}=PROGRAM or \
-         --function {name}=URL"
-    )
 }
 
 fn check_sources(

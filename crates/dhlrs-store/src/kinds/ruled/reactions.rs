@@ -178,6 +178,8 @@ impl Ruled {
         let action = self.under_way.get(&errand).map(|reaction| &reaction.action);
         if let (Some(began_ms), Some(Action::Call { function, .. })) =
             (self.calls_began_ms.remove(&errand), action)
+            // No worker has fetched such a call.
+            && *outcome != Outcome::Unavailable
         {
             let times = self.call_times.entry(function.to_string()).or_default();
             times.calls += 1;

@@ -1,5 +1,7 @@
 //! The problems of a rule store, and its view `status`.
 
+use std::collections::BTreeMap;
+
 use dhlrs_bag::BagNode;
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
@@ -58,16 +60,6 @@ impl Ruled {
             .ages
             .all_ms(now)
             .map(|(store, age_ms)| (store.to_string(), clamped(age_ms)));
-        let functions = self.call_times.iter().map(|(function, times)| {
-            let view = FunctionView {
-                calls: times.calls,
-                failures: times.failures,
-                last_ms: times.last_ms,
-                max_ms: times.max_ms,
-                total_ms: times.total_ms,
-            };
-            (function.to_string(), view)
-        });
         RulesView {
             health: match halted.len() {
                 0 if problems.is_empty() => HealthGrade::Healthy,
@@ -96,9 +88,28 @@ impl Ruled {
                 .collect(),
             sources: sources.collect(),
             ages: ages.collect(),
-            functions: functions.collect(),
+            functions: self.function_views(),
             rules,
         }
+    }
+
+    fn function_views(&self) -> Vec<(String, FunctionView)> {
+        let mut views = BTreeMap::<String, FunctionView>::new();
+        for (function, times) in &self.call_times {
+            let view = FunctionView {
+                calls: times.calls,
+                failures: times.failures,
+                last_ms: times.last_ms,
+                max_ms: times.max_ms,
+                total_ms: times.total_ms,
+                workers: None,
+            };
+            views.insert(function.clone(), view);
+        }
+        for (function, count) in &self.workers {
+            views.entry(function.clone()).or_default().workers = Some(*count as u64);
+        }
+        views.into_iter().collect()
     }
 
     /// Returns the reason why the store has no reasoner that runs the complete rule set.
@@ -122,6 +133,7 @@ impl Ruled {
     /// Returns the reasons for the status `degraded`, other than rules whose reactions are suspended.
     fn degradations(&self, state: &State, now: Time, reasoner: &Reasoner) -> Vec<String> {
         let mut problems = self.problems.clone();
+        problems.extend(self.lacking_workers(reasoner));
         for (function, (calls, why)) in reasoner.failing() {
             problems.push(format!(
                 "function {function} fails, and {calls} of its calls will be retried: {why}"
