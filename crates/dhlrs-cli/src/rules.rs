@@ -22,7 +22,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::note;
 use crate::render::{counted, counted_as, written};
-use crate::rules::rule_file::parsed;
+use crate::rules::rule_file::{invalid, parsed};
 use crate::values::literal;
 use crate::values::target::StoreTarget;
 
@@ -42,13 +42,7 @@ pub(crate) fn check(action: &RulesAction) -> Result<(), Failure> {
 pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     match action {
         RulesAction::Check { file, encoding } => {
-            let rules = rules(file, *encoding)?;
-            if let Err(unknown) = rules.check_functions(&Functions::new()) {
-                note(&format!("{unknown}"));
-                note(
-                    "`dhlrs serve` refuses these rules: custom functions in expressions can only be registered from Rust",
-                );
-            }
+            let rules = checked(file, *encoding)?;
             let (types, names) = (rules.types().len(), rules.names().count());
             let stores: Vec<String> = rules_read(&rules).iter().map(ToString::to_string).collect();
             out.line(&match json {
@@ -72,19 +66,29 @@ pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
             file,
             encoding,
             stores,
-        } => try_on(rules(file, *encoding)?, stores, json, out)?,
+        } => try_on(checked(file, *encoding)?, stores, json, out)?,
         _ => {}
     }
     Ok(Exit::Done)
 }
 
-/// Parses a rule file, and prints its warnings.
-fn rules(file: &FilePath, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
+/// Parses a rule file, and fails wherever `serve` would refuse its text for a new store.
+fn checked(file: &FilePath, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
     let rules = parsed(file, encoding)?;
+    rules.check_new().map_err(invalid)?;
+    rules
+        .check_functions(&Functions::new())
+        .map_err(|unknown| {
+            invalid(unknown).hint("only a Rust program can register functions for expressions")
+        })?;
+    warn(file, &rules);
+    Ok(rules)
+}
+
+fn warn(file: &FilePath, rules: &Rules) {
     for warning in rules.warnings() {
         note(&format!("{}:{warning}", file.display()));
     }
-    Ok(rules)
 }
 
 fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Result<(), Failure> {
@@ -104,10 +108,7 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
         }
         facts.extend(rules_facts(&rules, store, &exported(file)?));
     }
-    let mut reasoner = Reasoner::new(rules, Functions::new()).map_err(|error| {
-        Failure::new(FailureKind::BadInput, error.to_string())
-            .hint("`rules run` cannot call functions that a program registers")
-    })?;
+    let mut reasoner = Reasoner::new(rules, Functions::new()).map_err(invalid)?;
     reasoner.set_reacts(false);
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = Timestamp::from_ns(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
@@ -192,7 +193,8 @@ pub(crate) async fn ask(
             skip,
             ..
         } => {
-            let rules = rules(file, *encoding)?;
+            let rules = parsed(file, *encoding)?;
+            warn(file, &rules);
             load(client, target, &rules, (*dry_run, *skip), json, out).await
         }
         RulesAction::Why { target, .. } => why::why(client, target, json, out).await,
@@ -421,7 +423,7 @@ fn explain_not(shown: &Bag, text: &mut String) {
     if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
-    for remark in ["halted", "waits", "restarts"] {
+    for remark in ["halted", "waits"] {
         if root.child(remark).is_some() {
             let _ = writeln!(text, "{}", word(&root, remark));
         }

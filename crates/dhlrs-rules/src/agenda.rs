@@ -13,6 +13,7 @@ mod own_facts;
 mod pace;
 mod pool;
 mod queue;
+mod succession;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -119,6 +120,7 @@ pub(crate) struct Agenda {
     /// exist.
     orphans: BTreeSet<Key>,
     suspects: BTreeSet<Key>,
+    succession: succession::Succession,
     changes: BTreeMap<(Text, Key), Option<RecordState>>,
     halted: Vec<Halted>,
     pub(crate) warnings: Vec<Text>,

@@ -8,12 +8,9 @@ mod facts;
 pub(crate) mod formulas;
 mod joins;
 mod moments;
-mod restarts;
+mod per;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::{collections::BTreeMap, fmt};
 
 pub(crate) use cycles::strong_parts;
 
@@ -117,6 +114,8 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         warnings: checker.warnings,
         calls: checker.calls,
         unknown_zones: checker.unknown_zones,
+        refusals: checker.refusals,
+        former_names: BTreeMap::new(),
         clock: checker.clock,
         lookups: checker.lookups,
     })
@@ -161,14 +160,13 @@ struct Checker<'a> {
     /// Types that rules emit, each with the fields that its first `emit` sets.
     emitted: BTreeMap<usize, Vec<Text>>,
     calls: BTreeMap<Text, FirstCall>,
-    /// The types and fields of conclusions that copy a value with a threshold.
-    readings: BTreeSet<(usize, usize)>,
     regexes: BTreeMap<Text, Regex>,
     /// The bytes that remain for large regular expressions.
     large_regex_bytes: usize,
     mistakes: Vec<Mistake>,
     warnings: Vec<Mistake>,
     unknown_zones: Vec<Mistake>,
+    refusals: Vec<Mistake>,
     clock: Option<usize>,
     lookups: BTreeMap<(usize, usize), FieldKind>,
 }
@@ -183,12 +181,12 @@ impl<'a> Checker<'a> {
             by_name: BTreeMap::new(),
             emitted: BTreeMap::new(),
             calls: BTreeMap::new(),
-            readings: BTreeSet::new(),
             regexes: BTreeMap::new(),
             large_regex_bytes: crate::LARGE_REGEXES_BYTES_MAX,
             mistakes: Vec::new(),
             warnings: Vec::new(),
             unknown_zones: Vec::new(),
+            refusals: Vec::new(),
             clock: None,
             lookups: BTreeMap::new(),
         }
@@ -200,6 +198,13 @@ impl<'a> Checker<'a> {
 
     fn wrong<T>(&self, kind: MistakeKind, at: usize, message: impl fmt::Display) -> Checked<T> {
         Err(self.mistake(kind, at, message))
+    }
+
+    /// Records a mistake that earlier releases accepted, so that a saved text may contain it.
+    fn refuse_if_new(&mut self, kind: MistakeKind, at: usize, message: impl fmt::Display) {
+        if self.refusals.len() < MISTAKES_MAX {
+            self.refusals.push(self.mistake(kind, at, message));
+        }
     }
 
     fn type_named(&self, name: &Word) -> Checked<usize> {

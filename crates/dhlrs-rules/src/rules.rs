@@ -1,5 +1,7 @@
 //! A checked rule text.
 
+mod renames;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::Text;
@@ -43,6 +45,10 @@ pub struct Rules {
     pub(crate) own: BTreeSet<usize>,
     /// Literal time zones that are unknown. They are among the warnings too.
     pub(crate) unknown_zones: Vec<Mistake>,
+    /// The mistakes that only a saved text may contain.
+    pub(crate) refusals: Vec<Mistake>,
+    /// The former names of each renamed rule, newest first.
+    pub(crate) former_names: BTreeMap<Text, Vec<Text>>,
     /// The built-in type `Clock`. `None`: the text does not use it.
     pub(crate) clock: Option<usize>,
     /// Untyped fields that a rule tests for equality with a constant, or with a typed field of another fact. Maps the
@@ -55,15 +61,17 @@ pub(crate) struct Rule {
     pub(crate) name: Text,
     /// The byte offset in the source at which the rule's name begins.
     pub(crate) at: usize,
+    /// The byte offset in the source at which the first action begins.
+    pub(crate) actions_at: usize,
     pub(crate) end: usize,
     pub(crate) salience: i64,
     /// The positions of the facts whose identities form the match key. `None`: all facts.
     pub(crate) per: Option<Vec<u32>>,
+    /// The fields that `per` names.
+    pub(crate) per_fields: Vec<Expression>,
     pub(crate) after_ns: i64,
     /// The delay that a match takes from its facts, instead of `after_ns`.
     pub(crate) after: Option<Expression>,
-    /// The warning that a changing value restarts the `after` delay or repeats a call, if it applies to this rule.
-    pub(crate) restart_warning: Option<Text>,
     pub(crate) again: bool,
     pub(crate) places: Vec<MatchedFact>,
     pub(crate) conditions: Vec<Condition>,
@@ -196,6 +204,13 @@ impl Rules {
     ///
     /// As for [`parse`](Self::parse).
     pub fn parse_file(file: &str, text: &str) -> Result<Self, RulesError> {
+        Self::parse_saved(file, text)?.without_refusals()
+    }
+
+    /// Like [`parse_file`](Self::parse_file), for a text that an earlier release may have saved. Such a text must keep
+    /// running. [`check_new`](Self::check_new) returns the mistakes that this function accepts.
+    #[doc(hidden)]
+    pub fn parse_saved(file: &str, text: &str) -> Result<Self, RulesError> {
         check::rules(file, text, Use::Store)
     }
 
@@ -206,20 +221,26 @@ impl Rules {
     ///
     /// As for [`parse`](Self::parse).
     pub fn parse_alone(file: &str, text: &str) -> Result<Self, RulesError> {
-        check::rules(file, text, Use::Alone)
+        check::rules(file, text, Use::Alone)?.without_refusals()
+    }
+
+    fn without_refusals(self) -> Result<Self, RulesError> {
+        self.refuse(self.refusals.clone()).map(|()| self)
+    }
+
+    /// Returns an error with these mistakes, if there are any.
+    fn refuse(&self, mut mistakes: Vec<Mistake>) -> Result<(), RulesError> {
+        if mistakes.is_empty() {
+            return Ok(());
+        }
+        mistakes.sort_by_key(|mistake| (mistake.line(), mistake.column()));
+        mistakes.truncate(MISTAKES_MAX);
+        Err(RulesError::new(self.file.clone(), mistakes))
     }
 
     /// Warnings about source that is valid, but probably wrong.
     pub fn warnings(&self) -> &[Mistake] {
         &self.warnings
-    }
-
-    /// Returns the rules that restart their delay or repeat their call when a value changes, each with the text of its warning.
-    #[doc(hidden)]
-    pub fn restart_warnings(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.rules
-            .iter()
-            .filter_map(|rule| Some((rule.name.as_str(), rule.restart_warning.as_deref()?)))
     }
 
     /// Returns the fact types, in source order.
@@ -336,13 +357,13 @@ impl Rules {
     ///
     /// Lists each unknown zone, with its position.
     pub fn check_zones(&self) -> Result<(), RulesError> {
-        match self.unknown_zones.is_empty() {
-            true => Ok(()),
-            false => Err(RulesError::new(
-                self.file.clone(),
-                self.unknown_zones.clone(),
-            )),
-        }
+        self.refuse(self.unknown_zones.clone())
+    }
+
+    /// Refuses a rule set that may run only if its store has saved it before.
+    #[doc(hidden)]
+    pub fn check_new(&self) -> Result<(), RulesError> {
+        self.refuse([&self.unknown_zones[..], &self.refusals[..]].concat())
     }
 
     /// Refuses a rule set that calls a function which `functions` lacks.
@@ -359,10 +380,7 @@ impl Rules {
             .take(MISTAKES_MAX)
             .map(|(at, name)| check::unknown_function(&self.text, at, name, functions))
             .collect();
-        match mistakes.is_empty() {
-            true => Ok(()),
-            false => Err(RulesError::new(self.file.clone(), mistakes)),
-        }
+        self.refuse(mistakes)
     }
 }
 

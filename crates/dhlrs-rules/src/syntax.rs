@@ -60,11 +60,18 @@ pub(crate) struct RuleTree {
     /// The byte offset at which the rule ends.
     pub(crate) end: usize,
     pub(crate) salience: Option<(usize, i64)>,
-    pub(crate) per: Option<Vec<Word>>,
+    pub(crate) per: Option<Vec<PerItem>>,
     pub(crate) after: Option<Delay>,
     pub(crate) again: Option<usize>,
     pub(crate) conditions: Vec<ConditionTree>,
     pub(crate) actions: Vec<ActionTree>,
+}
+
+/// `t` or `t.level`, after `per`.
+#[derive(Debug)]
+pub(crate) struct PerItem {
+    pub(crate) variable: Word,
+    pub(crate) field: Option<Word>,
 }
 
 #[derive(Debug)]

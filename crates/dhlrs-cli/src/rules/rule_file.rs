@@ -7,16 +7,15 @@ use dhlrs_rules::{Rules, RulesError, TEXT_BYTES_MAX};
 
 use crate::error::{Failure, FailureKind};
 
-/// Parses and validates a rule file.
+/// Parses a rule file. Only a store knows whether the text is new, so [`Rules::check_new`] is left to the caller.
 pub(crate) fn parsed(file: &Path, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
-    let wrong = |mistakes: RulesError| {
-        Failure::new(FailureKind::BadInput, mistakes.to_string())
-            .hint("each line shows the FILE:LINE:COLUMN of an error, and how to fix it")
-    };
-    let rules = Rules::parse_file(&file.display().to_string(), &text(file, encoding)?);
-    let rules = rules.map_err(wrong)?;
-    rules.check_zones().map_err(wrong)?;
-    Ok(rules)
+    Rules::parse_saved(&file.display().to_string(), &text(file, encoding)?).map_err(invalid)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the argument of `map_err`")]
+pub(crate) fn invalid(mistakes: RulesError) -> Failure {
+    Failure::new(FailureKind::BadInput, mistakes.to_string())
+        .hint("each line shows the FILE:LINE:COLUMN of an error, and how to fix it")
 }
 
 pub(crate) fn text(file: &Path, encoding: Option<TextEncoding>) -> Result<String, Failure> {

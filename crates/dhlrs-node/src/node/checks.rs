@@ -111,7 +111,7 @@ pub(super) fn check_rules(stores: &mut [StoreOptions], stored: &[String]) -> Res
         // refuses the rule set when it opens.
         if !stored.iter().any(|found| found == name.as_str()) {
             rules
-                .check_zones()
+                .check_new()
                 .map_err(|error| wrong(error.to_string()))?;
         }
         known.insert(name.clone(), dhlrs_store::rules_read(&rules));

@@ -190,7 +190,7 @@ impl Agenda {
             return;
         };
         if self.match_of(&call).is_some() {
-            self.conclude(now, call.of, State::Fired, answer);
+            self.conclude(now, self.heir_of(&call), State::Fired, answer);
         }
         self.changes.insert((call.rule, key), None);
     }
@@ -205,17 +205,19 @@ impl Agenda {
             "rule {rule}: {named} is given up (no more retries), and recorded in `failed`: {why}"
         ));
         let spelled = Spelled(&call.function, &call.arguments).to_string();
-        let failure = Failure {
+        let mut failure = Failure {
             rule: rule.clone(),
             at: now.view.now,
             why: Text::from(format!("{}: {why}", cut(&spelled, SHOWN_BYTES_MAX))),
         };
-        if self.match_of(&call).is_none() {
+        let Some(group) = self.match_of(&call) else {
             return self.keep_failure(key, failure);
-        }
+        };
+        failure.rule = self.rules[group.rule].manner.name.clone();
+        let of = self.heir_of(&call);
         self.changes.insert((rule, key), None);
-        self.conclude(now, call.of, State::Failed, Some(failure.why.clone()));
-        self.failures.add(call.of, failure);
+        self.conclude(now, of, State::Failed, Some(failure.why.clone()));
+        self.failures.add(of, failure);
     }
 
     /// Records a failed call whose match has ended.
@@ -229,7 +231,7 @@ impl Agenda {
 
     /// Returns the match that is waiting for this call. A match that ended and began again waits for a different call.
     pub(super) fn match_of(&self, call: &Call) -> Option<&Group> {
-        let group = self.groups.get(&call.of);
+        let group = self.groups.get(&self.heir_of(call));
         group.filter(|group| group.state == State::Running && group.from == call.from.as_ns())
     }
 

@@ -23,6 +23,8 @@ struct Beginning {
     causes: Causes,
     /// Whether the match was caused by its own rule.
     is_loop: bool,
+    /// Whether the call of the match is pending under a former key.
+    has_call: bool,
 }
 
 impl Agenda {
@@ -62,6 +64,7 @@ impl Agenda {
                 let beginning = Beginning {
                     causes: earlier.map_or_else(|| now.shared_causes(), Clone::clone),
                     is_loop: earlier.is_none() && now.is_loop(&self.rules[source.rule].manner),
+                    has_call: false,
                 };
                 self.begin(now, source, slots, beginning);
             }
@@ -130,9 +133,9 @@ impl Agenda {
         for key in std::mem::take(&mut self.suspects) {
             self.forget_ended(key);
         }
+        let awaited = self.end_succession();
         for (key, record) in std::mem::take(&mut self.restored) {
-            // A rule that a resource limit has stopped is not evaluated, so its matches are unknown.
-            if self.is_stopped(&record.rule) || self.uncertain.contains(&record.rule) {
+            if self.is_unknown(&record.rule) || awaited.contains(&record.rule) {
                 self.unknown.insert(key, record);
                 continue;
             }
@@ -153,10 +156,11 @@ impl Agenda {
         self.brake(now);
     }
 
-    fn is_stopped(&self, rule: &str) -> bool {
+    /// Whether the matches of a rule are unknown, because a resource limit has stopped it or its facts may be outdated.
+    pub(super) fn is_unknown(&self, rule: &str) -> bool {
         let index = self.by_name.get(rule);
         let halted = index.and_then(|index| self.rules[*index].status.halted);
-        halted.is_some_and(HaltReason::is_stop)
+        halted.is_some_and(HaltReason::is_stop) || self.uncertain.contains(rule)
     }
 
     // Ends all matches of a rule.
@@ -206,7 +210,8 @@ impl Agenda {
         group.matches.is_empty().then_some(key)
     }
 
-    fn begin(&mut self, now: &Now<'_>, source: &Source, slots: &[Slot], beginning: Beginning) {
+    fn begin(&mut self, now: &Now<'_>, source: &Source, slots: &[Slot], mut beginning: Beginning) {
+        let may_inherit = self.may_inherit(source);
         let Source { rule, parts, .. } = source;
         let rule = *rule;
         self.begun += 1;
@@ -232,6 +237,7 @@ impl Agenda {
             && !reacting.manner.logs_calls()
             && self.unknown.is_empty()
             && !self.is_restore
+            && !may_inherit
             && !beginning.is_loop;
         if is_plain {
             let standing = Standing::Plain {
@@ -246,6 +252,7 @@ impl Agenda {
         }
         let key = parts.key(&now.view.tuple(slots), &mut self.bytes);
         if !self.groups.contains_key(&key) {
+            beginning.has_call = may_inherit && self.inherit(now, source, slots, key);
             let group = self.new_group(now, rule, key, slots, beginning);
             self.groups.insert(key, group);
         }
@@ -342,7 +349,7 @@ impl Agenda {
                 | RecordState::Timed { from, .. }
                 | RecordState::Pending { from, .. } => {
                     group.from = from.as_ns();
-                    if self.outbox.get(record_key(key, from)).is_some() {
+                    if beginning.has_call || self.outbox.get(record_key(key, from)).is_some() {
                         group.state = State::Running;
                     } else if group.from > earliest {
                         // The previous process exited while a replica was catching up, or its clock was ahead.
@@ -431,7 +438,7 @@ impl Agenda {
         group
     }
 
-    fn forget_ended(&mut self, key: Key) {
+    pub(super) fn forget_ended(&mut self, key: Key) {
         let Some(group) = self
             .groups
             .get(&key)

@@ -55,8 +55,8 @@ impl Checker<'_> {
             tree.salience.map(|(at, _)| at),
             tree.per
                 .as_ref()
-                .and_then(|names| names.first())
-                .map(|name| name.at),
+                .and_then(|items| items.first())
+                .map(|item| item.variable.at),
             tree.after.as_ref().map(Delay::at),
             tree.again,
         ];

@@ -7,7 +7,6 @@ use super::{
     expressions::Names,
     joins,
     moments::{self, Reach},
-    restarts,
 };
 use crate::{
     CONDITIONS_MAX, FieldKind, MistakeKind,
@@ -28,12 +27,13 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
     let mut rule = Rule {
         name: Text::new(&tree.name.text),
         at: tree.name.at,
+        actions_at: tree.actions.first().map_or(tree.end, |first| first.at),
         end: tree.end,
         salience: tree.salience.map_or(0, |(_, salience)| salience),
         per: None,
+        per_fields: Vec::new(),
         after_ns: 0,
         after: None,
-        restart_warning: None,
         again: tree.again.is_some(),
         places: Vec::new(),
         conditions: Vec::new(),
@@ -49,12 +49,8 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
     for condition in &tree.conditions {
         checker.condition(condition, &mut rule)?;
     }
-    if let Some(variables) = &tree.per {
-        let mut places = Vec::new();
-        for variable in variables {
-            places.push(checker.place(variable, &rule.places)? as u32);
-        }
-        rule.per = Some(places);
+    if let Some(items) = &tree.per {
+        checker.per(items, &mut rule)?;
     }
     match &tree.after {
         Some(Delay::Fixed(delay)) => rule.after_ns = delay.ns,
@@ -63,7 +59,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
     }
     rule.then = actions::then(checker, tree, &rule)?;
     joins::warn(checker, &rule);
-    rule.restart_warning = restarts::warn(checker, &rule);
+    checker.require_per(&rule);
     Ok(rule)
 }
 

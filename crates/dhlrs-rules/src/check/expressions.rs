@@ -164,7 +164,12 @@ impl Checker<'_> {
         )
     }
 
-    fn member(&self, variable: &Word, field: &Word, names: &Names<'_>) -> Checked<Typed> {
+    pub(super) fn member(
+        &self,
+        variable: &Word,
+        field: &Word,
+        names: &Names<'_>,
+    ) -> Checked<Typed> {
         if names.answer && &*variable.text == "answer" {
             let answer = Expression::Answer(Text::new(&field.text));
             return Ok((answer, FieldKind::Any));

@@ -29,7 +29,9 @@ pub(crate) struct KeyParts {
     pub(crate) places: Vec<(u32, u32, Identity)>,
     /// The positions of the facts listed in `per`. `None`: all facts are part of the key.
     pub(crate) per: Option<Vec<u32>>,
-    /// Values that the reaction uses.
+    /// The fields that `per` names.
+    pub(crate) per_fields: Vec<Field>,
+    /// The fields that the reaction uses. They are part of the key of a rule without `per`.
     pub(crate) values: Vec<Field>,
 }
 
@@ -45,21 +47,57 @@ pub(crate) enum Identity {
 
 impl KeyParts {
     pub(crate) fn key(&self, tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
-        self.key_with(&self.values, tuple, bytes)
+        let values = if self.per.is_some() {
+            &self.per_fields
+        } else {
+            &self.values
+        };
+        self.key_with(&self.rule, self.per.as_deref(), values, tuple, bytes)
+    }
+
+    /// Returns the keys that a match had under these rule names: with today's `per`, without its fields, and without `per`.
+    pub(crate) fn former_keys<'a>(
+        &self,
+        names: impl Iterator<Item = &'a Text>,
+        tuple: &Tuple<'_>,
+        bytes: &mut Vec<u8>,
+    ) -> Vec<Key> {
+        let (per, mut keys) = (self.per.as_deref(), Vec::new());
+        for name in names {
+            if !self.per_fields.is_empty() {
+                keys.push(self.key_with(name, per, &self.per_fields, tuple, bytes));
+            }
+            if per.is_some() {
+                keys.push(self.key_with(name, per, &[], tuple, bytes));
+            }
+            keys.push(self.key_with(name, None, &self.values, tuple, bytes));
+        }
+        keys
     }
 
     /// Returns a key that depends only on the identities of the facts, not on their values.
     pub(crate) fn facts_key(&self, tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
-        self.key_with(&[], tuple, bytes)
+        self.key_with(&self.rule, self.per.as_deref(), &[], tuple, bytes)
     }
 
-    fn key_with(&self, values: &[Field], tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
+    fn key_with(
+        &self,
+        rule: &str,
+        per: Option<&[u32]>,
+        values: &[Field],
+        tuple: &Tuple<'_>,
+        bytes: &mut Vec<u8>,
+    ) -> Key {
         bytes.clear();
         bytes.extend_from_slice(&self.store);
-        encode_text(&self.rule, bytes);
-        let is_meant = |place: &u32| self.per.as_ref().is_none_or(|per| per.contains(place));
+        encode_text(rule, bytes);
+        let is_meant = |place: &u32| per.is_none_or(|per| per.contains(place));
         for (place, table, identity) in self.places.iter().filter(|(place, ..)| is_meant(place)) {
             identity.encode(tuple, *table, tuple.slots[*place as usize], bytes);
+        }
+        // Keeps the key distinct from a former key, in which other fields have equal values.
+        if per.is_some() && !values.is_empty() {
+            encode_text("per", bytes);
         }
         for field in values {
             encode(tuple.field(*field), bytes);
@@ -155,21 +193,23 @@ pub(super) fn key_parts(
         };
         Some((place, tables[place as usize], identity))
     });
-    let mut values = BTreeSet::new();
-    if rule.per.is_none() {
-        for value in actions.values() {
+    let fields_of = |values: Vec<&Expression>| {
+        let mut fields = BTreeSet::new();
+        for value in values {
             placed(value, tables, None).visit(&mut |part| {
                 if let Expression::Field(field) = part {
-                    values.insert(*field);
+                    fields.insert(*field);
                 }
             });
         }
-    }
+        Vec::from_iter(fields)
+    };
     KeyParts {
         store: context.store,
         rule: rule.name.clone(),
         places: places.collect(),
         per: rule.per.clone(),
-        values: values.into_iter().collect(),
+        per_fields: fields_of(rule.per_fields.iter().collect()),
+        values: fields_of(actions.values()),
     }
 }

@@ -4,7 +4,7 @@ use super::{Parsed, Parser};
 use crate::{
     syntax::{
         ActionKind, ActionTree, ConditionKind, ConditionTree, Delay, FactLine, FieldTree, File,
-        PatternTree, RowTree, RuleTree, Seconds, TakeTree,
+        PatternTree, PerItem, RowTree, RuleTree, Seconds, TakeTree,
     },
     tokens::Token,
 };
@@ -106,7 +106,7 @@ impl Parser<'_> {
             let is_new = if self.take_word("salience") {
                 rule.salience.replace((at, self.salience()?)).is_none()
             } else if self.take_word("per") {
-                rule.per.replace(self.names("a variable")?).is_none()
+                rule.per.replace(self.per()?).is_none()
             } else if self.take_word("after") {
                 rule.after.replace(self.delay()?).is_none()
             } else if self.take_word("again") {
@@ -137,6 +137,19 @@ impl Parser<'_> {
         }
         rule.end = self.tokens[self.next - 1].end;
         Ok(rule)
+    }
+
+    fn per(&mut self) -> Parsed<Vec<PerItem>> {
+        let mut items = Vec::new();
+        while items.is_empty() || self.take_sign(",") {
+            let variable = self.name("a variable")?;
+            let field = self
+                .take_sign(".")
+                .then(|| self.name("a field"))
+                .transpose()?;
+            items.push(PerItem { variable, field });
+        }
+        Ok(items)
     }
 
     fn salience(&mut self) -> Parsed<i64> {

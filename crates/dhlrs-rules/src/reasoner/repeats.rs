@@ -1,5 +1,5 @@
-//! Finds the reactions that a new rule set would execute again. Reaction records are tied to the names of the rule and
-//! its types, so renaming either loses the records.
+//! Finds the reactions that a new rule set would execute again. A rule loses its records if one of its types is
+//! renamed, or if both its name and its actions change.
 
 use std::collections::BTreeSet;
 

@@ -47,6 +47,7 @@ impl Reasoner {
         });
         let reacting = reacting.collect();
         self.agenda.plan(reacting);
+        self.agenda.succeed(self.rules.former_names.clone());
     }
 
     fn manner(&self, rule: &Rule, order: usize) -> Manner {
@@ -108,7 +109,7 @@ impl Reasoner {
     }
 
     /// Replaces the rule set. Parts that both sets share keep their state, and reaction state is kept by rule name.
-    /// Rules that a resource limit had stopped start again.
+    /// A rule with the actions of a removed rule takes over its reaction state. Rules that a resource limit had stopped start again.
     ///
     /// `changes` must contain all facts of the types that [`missing`](Self::missing) returns, and the changed facts of
     /// all other types. Facts without a source keep their field values, matched by field name.
@@ -119,10 +120,14 @@ impl Reasoner {
     pub fn replace(
         &mut self,
         now: Timestamp,
-        rules: Rules,
+        mut rules: Rules,
         changes: Changes,
     ) -> Result<Step, RulesError> {
         rules.check_functions(&self.network.functions)?;
+        // A store has told the rules their former names already.
+        if rules.former_names.is_empty() {
+            rules.follow(&self.rules.follow(""));
+        }
         let before = std::mem::replace(&mut self.rules, rules);
         let planned = self.network.plan(&self.rules, self.options.store_id);
         let kept: BTreeSet<NodeId> = planned.types.iter().copied().collect();

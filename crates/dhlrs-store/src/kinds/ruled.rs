@@ -20,6 +20,7 @@ pub(crate) mod placement;
 pub(crate) mod progress;
 mod queries;
 mod reactions;
+mod renames;
 pub(crate) mod restores;
 mod runner;
 mod settings;

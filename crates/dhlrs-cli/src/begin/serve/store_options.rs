@@ -108,7 +108,7 @@ pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
 fn ruled(name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
     let file = rules.file.display();
     let text = rule_file::text(&rules.file, None)?;
-    let checked = Rules::parse_file(&file.to_string(), &text);
+    let checked = Rules::parse_saved(&file.to_string(), &text);
     let checked = checked.map_err(|mistakes| {
         Failure::new(FailureKind::BadInput, format!("{mistakes}"))
             .hint("`dhlrs rules check FILE` checks rules without a node")

@@ -17,7 +17,7 @@ use crate::kinds::ruled::leadership::Leading;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
 use crate::kinds::ruled::workers::set_up_functions;
-use crate::kinds::ruled::{FILE_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts};
+use crate::kinds::ruled::{FILE_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts, renames};
 use crate::migrate;
 use crate::port::{Output, Outputs};
 use crate::serving::readers::Readers;
@@ -100,11 +100,11 @@ impl Ruled {
         tree: &Snapshot,
         concluded: &mut Concluded,
     ) -> bool {
-        let Ok(new) = Rules::parse(file) else {
+        let Ok(new) = Rules::parse_saved(RULES_NODE, file) else {
             return true;
         };
         let stored = tree.get(RULES_NODE).and_then(Value::as_text);
-        let old = stored.and_then(|text| Rules::parse(text).ok());
+        let old = renames::saved(tree);
         if let Err(error) =
             check_successor(old.as_ref(), &new, tree).and_then(|()| self.leader_for(cx, &new))
             && stored != Some(file)
@@ -115,7 +115,9 @@ impl Ruled {
             self.file_problem = Some(problem);
             return false;
         }
-        let Some(old) = old else { return true };
+        let Some(mut old) = old else { return true };
+        // An earlier release has not stored the names.
+        concluded.edits.extend(renames::follow(&mut old, tree));
         Self::note_added_rules(&mut self.added_rules, &old, &new);
         concluded
             .edits
@@ -225,6 +227,8 @@ impl Ruled {
             ));
         }
         let skips = *skips && absent.is_empty();
+        let names = renames::follow(&mut self.next.as_mut()?.0, &cx.state.head.bag.snapshot());
+        let text = &self.next.as_ref()?.0;
         absent
             .iter()
             .for_each(|mirror| self.ages.note(mirror, Some(UpToDate::NEVER)));
@@ -286,6 +290,7 @@ impl Ruled {
         warnings.extend(self.new_fact_warnings());
         let mut edits = [missed, difference.edits()].concat();
         self.own.put_state_first(&mut edits);
+        edits.extend(names);
         if ends_beginning {
             edits.extend(self.end_beginning());
         }
@@ -418,7 +423,7 @@ impl Ruled {
         Some(reasoner)
     }
 
-    /// Warns of each rule of a changed file that finds matches at once. A renamed rule has lost its records.
+    /// Warns of each rule of a changed file that finds matches at once.
     fn edited_rule_warnings(&mut self, first: &Step) -> Vec<String> {
         let edited = std::mem::take(&mut self.edited_rules);
         if edited.is_empty() {
@@ -426,7 +431,7 @@ impl Ruled {
         }
         let mut reacting = BTreeMap::<&str, usize>::new();
         for record in &first.records {
-            if let Some(RecordState::Waiting { .. } | RecordState::Fired { .. }) = record.state {
+            if let Some(RecordState::Pending { .. }) = record.state {
                 *reacting.entry(record.rule.as_str()).or_default() += 1;
             }
         }
@@ -483,7 +488,7 @@ impl Ruled {
         let rules = reasoner.rules();
         let mut problems = Vec::from_iter(self.file_problem.clone());
         problems.extend(self.placement_problem(cx, rules));
-        problems.extend(rules.check_zones().err().map(|error| error.to_string()));
+        problems.extend(rules.check_new().err().map(|error| error.to_string()));
         for rule in self.analysis.held_reactions(&BTreeSet::new()) {
             if reasoner
                 .status(&rule)
@@ -494,12 +499,7 @@ impl Ruled {
                 ));
             }
         }
-        let mut warnings = Vec::from_iter(self.analysis.warnings());
-        warnings.extend(
-            rules
-                .restart_warnings()
-                .map(|(_, warning)| warning.to_owned()),
-        );
+        let warnings = Vec::from_iter(self.analysis.warnings());
         [
             replace_lines(&mut self.problems, problems),
             replace_lines(&mut self.warnings, warnings),

@@ -11,7 +11,7 @@ use dhlrs_wire::{Intent, Refusal, RefusalKind};
 use crate::kinds::owned;
 use crate::kinds::ruled::nodes::{self, FAILED, FIRED, HALTED, MISSED, OLD, PENDING};
 use crate::kinds::ruled::{
-    Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE, own_facts,
+    Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE, own_facts, renames,
 };
 use crate::state::State;
 use crate::write::apply::Decided;
@@ -113,8 +113,7 @@ impl Ruled {
         }
     }
 
-    /// Like [`read_rules`](Self::read_rules), for a rule set that is not stored yet. The rule set must not use an
-    /// unknown time zone, or lose own facts.
+    /// Like [`read_rules`](Self::read_rules), for a rule set that is to replace the stored one.
     pub(super) fn read_new_rules(
         &self,
         cx: &RuleContext<'_>,
@@ -122,9 +121,7 @@ impl Ruled {
     ) -> Result<Rules, Refusal> {
         let rules = self.read_rules(cx, text)?;
         let tree = cx.state.head.bag.snapshot();
-        let old = tree
-            .get(RULES_NODE)
-            .and_then(|text| Rules::parse(text.as_text()?).ok());
+        let old = renames::saved(&tree);
         check_successor(old.as_ref(), &rules, &tree)
             .and_then(|()| self.leader_for(cx, &rules))
             .map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
@@ -171,7 +168,7 @@ impl Ruling {
         name: &StoreName,
         stores: &BTreeMap<StoreName, BTreeSet<StoreName>>,
     ) -> Result<Rules, String> {
-        let rules = Rules::parse(text).map_err(|error| error.to_string())?;
+        let rules = Rules::parse_saved(RULES_NODE, text).map_err(|error| error.to_string())?;
         let checked = rules.check_functions(&self.functions);
         checked.map_err(|error| error.to_string())?;
         check_sources(&rules, name, stores)?;
@@ -185,7 +182,9 @@ pub(super) fn check_successor(
     new: &Rules,
     tree: &Snapshot,
 ) -> Result<(), String> {
-    new.check_zones().map_err(|error| error.to_string())?;
+    if old.is_none_or(|old| old.text() != new.text()) {
+        new.check_new().map_err(|error| error.to_string())?;
+    }
     old.map_or(Ok(()), |old| own_facts::check_kept(old, new, tree))
 }
 

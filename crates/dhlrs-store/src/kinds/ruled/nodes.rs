@@ -273,9 +273,13 @@ impl<'a> Difference<'a> {
                 }
             }
         }
-        let gone = self.gone.into_iter();
-        let gone = gone.map(|path| Edit::Remove { path }.into());
-        gone.chain(self.edits).collect()
+        // A crash can lose the last edits of a step, so the records of a renamed rule go after their copies are written.
+        let is_late =
+            |path: &Path<'_>| path.depth() == 2 && path.step_texts().next() == Some(FIRED);
+        let (late, early): (Vec<_>, Vec<_>) = self.gone.into_iter().partition(is_late);
+        let remove = |path| GuardedEdit::from(Edit::Remove { path });
+        let edits = early.into_iter().map(remove).chain(self.edits);
+        edits.chain(late.into_iter().map(remove)).collect()
     }
 }
 

@@ -135,7 +135,8 @@ impl Ruled {
         shown: &mut Shown,
     ) -> Result<(), Refusal> {
         let text = read.arguments.get("text").and_then(Value::as_text);
-        let rules = self.read_new_rules(cx, text.unwrap_or_default())?;
+        let mut rules = self.read_new_rules(cx, text.unwrap_or_default())?;
+        super::renames::follow(&mut rules, &cx.state.published.tree);
         let differences = present.rules().differences(&rules);
         let mut listed = String::new();
         for (name, rules) in ["new", "changed", "gone"].into_iter().zip(differences) {
@@ -295,13 +296,6 @@ fn why_not(
     };
     if let Some(halted) = halted {
         shown.set(["halted"], nodes::described(&halted).as_str());
-    }
-    if let Some((_, warning)) = reasoner
-        .rules()
-        .restart_warnings()
-        .find(|(name, _)| *name == rule)
-    {
-        shown.set(["restarts"], warning);
     }
     let origins = ruled.analysis.origins_of(rule);
     if let Some(mirror) = origins.and_then(|origins| origins.intersection(&ruled.stale).next()) {

@@ -61,11 +61,9 @@ impl Ruled {
 
     /// Remembers the rules that a new text adds to earlier ones.
     pub(super) fn note_added_rules(added: &mut Option<BTreeSet<Text>>, old: &Rules, new: &Rules) {
-        let known = BTreeSet::from_iter(old.names());
-        let names = new
-            .names()
-            .filter(|name| !known.is_empty() && !known.contains(name));
-        added.get_or_insert_default().extend(names.map(Text::new));
+        let names = new.added_since(old).into_iter();
+        let names = names.filter(|_| old.names().next().is_some());
+        added.get_or_insert_default().extend(names.cloned());
     }
 
     /// Returns the rules that begin to react, and hold all their existing matches. `None`: the text has reacted before,
@@ -119,7 +117,7 @@ impl Ruled {
     }
 }
 
-fn attribute(name: &'static str, text: Option<String>) -> GuardedEdit {
+pub(super) fn attribute(name: &'static str, text: Option<String>) -> GuardedEdit {
     let attributes = marks::attribute(name, text.map_or(Value::Null, Value::from));
     Edit::SetAttributes {
         path: Path::ROOT,
