@@ -71,6 +71,7 @@ mod replicas;
 mod rooted;
 mod roster;
 mod rows;
+mod rule_status;
 mod rule_texts;
 mod rules;
 mod saved_files;

@@ -344,7 +344,8 @@ fn a_name_that_the_earlier_store_does_not_conclude_is_warned_of() {
             .dhlrs(&["rules", "status", "//b", "--via", &node.url])
             .ok()
     };
-    assert!(!status().contains("warning"));
+    node.dhlrs(&world, &["set", "//main/in.a", "1"]).ok();
+    until("no warning", || !status().contains("warning"));
     for (old, new, warning) in [
         ("id", "name", "Good.id is always null"),
         ("Good", "Fine", "emits Good"),

@@ -14,6 +14,7 @@ mod blobs;
 mod checkpoints;
 mod deferred_syncs;
 mod delivery;
+mod devices;
 mod durable;
 mod echoes;
 mod failures;

@@ -12,6 +12,7 @@ mod calls;
 mod clock;
 mod conclusions;
 mod explanations;
+mod fact_times;
 mod fuzzed;
 mod language;
 mod misfits;

@@ -56,15 +56,17 @@ fn texts_that_meet_numbers_or_times() {
         )]
     };
     for conditions in [
-        "m: Meter(reading < 9)",
         "m: Meter(reading == 7)",
         "m: Meter(7 != reading)",
         "m: Meter(reading in [6, 7])",
         "t: Tariff() m: Meter(reading == t.step)",
-        "t: Tariff() m: Meter(t.step <= reading)",
     ] {
         assert_eq!(misfits("", conditions, "7"), with("int"), "{conditions}");
     }
+    assert_eq!(
+        misfits("", "m: Meter(reading < 9)", "low"),
+        [r#"Meter.reading: the text "low" at m1 is compared with a value of type int"#]
+    );
     assert_eq!(
         misfits("", "m: Meter(reading < now - 1h)", "7"),
         with("timestamp")
@@ -79,6 +81,7 @@ fn texts_that_meet_numbers_or_times() {
 fn missing_and_fitting_values_are_not_type_mismatches() {
     let none: [&str; 0] = [];
     assert_eq!(misfits(": int", "m: Meter(reading < 9)", "7"), none);
+    assert_eq!(misfits("", "m: Meter(reading < 9)", "7"), none);
     assert_eq!(misfits("", "m: Meter(reading != null)", "7"), none);
     assert_eq!(
         misfits(
@@ -88,4 +91,35 @@ fn missing_and_fitting_values_are_not_type_mismatches() {
         ),
         none
     );
+}
+
+#[test]
+fn an_order_reads_a_numeric_text_beside_a_number() {
+    let holds = |test: &str, reading: &str, limit: Value| {
+        let text = format!(
+            r#"fact Meter(reading, at) at "s/meters.{{id}}"
+               fact Limit(high) at "s/limits.*"
+               fact Hot(id)
+               rule "r" when l: Limit() m: Meter({test}) then emit Hot(id: m.id)"#
+        );
+        let mut reasoner = Reasoner::new(Rules::parse(&text).unwrap(), Functions::new()).unwrap();
+        let meter = [reading.into(), Timestamp::from_ns(0).into(), "12".into()];
+        let changes = Changes::new().put("Limit", "l", [limit]);
+        let changes = changes.put("Meter", "m", meter);
+        let step = reasoner.step(Timestamp::from_ms(60_000), changes);
+        !step.conclusions.is_empty()
+    };
+    assert!(holds("reading > l.high", "100", 30.into()));
+    assert!(!holds("reading > l.high", "4", 30.into()));
+    assert!(holds("l.high <= reading", " 30.5", 30.5.into()));
+    assert!(!holds(
+        "reading > l.high",
+        "0.1",
+        Value::Decimal("0.1".parse().unwrap())
+    ));
+    assert!(holds("id > 9", "", Value::Null));
+    assert!(holds("now - at > reading", "59", Value::Null));
+    assert!(!holds("now - at > reading", "60", Value::Null));
+    assert!(!holds("reading == l.high", "30", 30.into()));
+    assert!(holds("reading > l.high", "4", "30".into()));
 }

@@ -65,6 +65,21 @@ fn commands_are_ordered_expire_and_are_neither_retained_nor_consumed() {
 }
 
 #[test]
+fn an_object_is_sent_as_plain_json() {
+    let Some(broker) = Mosquitto::new() else {
+        return;
+    };
+    let gateway = gateway(&broker, &[]);
+    let mut device = broker.subscribe("t/+/+", "%p");
+    let order = r#"{"device":"lamp","state":{"on":true,"level":{"$dec":"0.50"},"plan":[{"at":{"$dt":"2027-01-01T00:00:00Z"}}]}}"#;
+    gateway.run(&["set", "//main/orders.o1", order, "--type", "json"]);
+    assert_eq!(
+        device.line().trim_end(),
+        r#"{"state":{"on":true,"level":0.50,"plan":[{"at":"2027-01-01T00:00:00Z"}]},"order":"o1"}"#
+    );
+}
+
+#[test]
 fn an_argument_is_exactly_one_level() {
     let Some(broker) = Mosquitto::new() else {
         return;
