@@ -474,11 +474,7 @@ fn write_status(view: &RulesView, text: &mut String) {
             (rule.failed, "failed", "failed"),
             (rule.loops_cut, "loop cut", "loops cut"),
             (rule.dropped_writes, "write dropped", "writes dropped"),
-            (
-                rule.missed_calls,
-                "match missed while offline",
-                "matches missed while offline",
-            ),
+            (rule.missed_calls, "call missed", "calls missed"),
         ] {
             if let Some(count @ 1..) = count {
                 let _ = write!(text, ", {}", counted_as(count, one, many));
@@ -557,6 +553,12 @@ fn tell_trial(shown: &Bag, skips: bool, text: &mut String) {
             rule.label().as_str(),
             counted_as(now.parse().unwrap_or(0), "match", "matches")
         );
+        let is_new = items("rules.new").contains(&rule.label().as_str().into());
+        if is_new && then != "0" && !skips {
+            text.push_str(
+                "    a new rule holds its calls and writes for existing matches in `old`\n",
+            );
+        }
     }
     if let Some(stopped) = &root.child("stopped") {
         for rule in stopped.children() {

@@ -44,7 +44,7 @@ pub const MATCHES_MAX: u64 = 1_000_000;
 /// This many comparisons take a few seconds.
 pub const PAIRS_MAX: u64 = 200_000_000;
 
-/// The default rate limit of a rule: the maximum number of due matches, and of reactions per minute.
+/// The default rate limit of a rule, in reactions per minute. A rule store uses it as the [pace](crate::Reasoner::set_pace).
 pub const REACTIONS_MAX: u64 = 1_000;
 
 /// The maximum size in bytes of the JSON of an object or a nested list that a call carries. A larger one is Null.
@@ -57,5 +57,5 @@ pub const CATCH_UP_MS_MAX: u64 = 600_000;
 /// removed.
 pub const FAILED_CALLS_MAX: usize = 10_000;
 
-/// The number of waiting calls above which a [paced](crate::Reasoner::set_pace) rule is halted.
+/// The number of pending calls at which the further matches of a [paced](crate::Reasoner::set_pace) rule wait.
 pub const PACED_CALLS_MAX: u64 = 100_000;

@@ -71,8 +71,8 @@ pub struct ServeArgs {
     /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and `none` only
     ///   derives conclusions. Reactions over a replicated store need this option. Over a
     ///   strong store, the default is its leader, which //STORE names.
-    /// - brake=N: a rate limit; halts any rule that exceeds N reactions per minute.
-    /// - pace=N: slows each rule to N reactions per minute, instead of halting it.
+    /// - pace=N: slows each rule to N calls or cyclic writes per minute. The default is 1000.
+    /// - brake=N: halts any rule that exceeds N reactions per minute, instead of slowing it.
     ///
     /// Options for a mirror:
     /// - or=MACHINE/PROCESS/STORE: a fallback source, used if the sources before it fail.

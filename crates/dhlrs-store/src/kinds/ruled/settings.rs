@@ -84,11 +84,12 @@ impl Ruled {
         if !self.reacts() || last == Some(&self.text_mark()) {
             return None;
         }
-        // A new store may get its leader or its mirrors after the first writes, whose matches are not old.
+        // A new store may get its leader, its mirrors or the conclusions of other rules after the first writes, whose matches are not old.
         let node_begins = match mark {
             _ if self.leading.is_some() => last.is_none() && mark != Some(NEW),
             Some(NEW) => {
                 self.ages.oldest().is_none()
+                    && self.sources.bases().next().is_none()
                     && self
                         .sources
                         .iter()
