@@ -70,8 +70,8 @@ pub(crate) async fn seconds() -> Result<(f64, f64), Wrong> {
     desk.set("rules", text(RULES)).timeout(PATIENCE).await?;
     until(&desk, "Found7", FACTS as u32 / 1_000).await?;
     let all = begun.elapsed().as_secs_f64();
-    for rule in ["pairs", "flood"] {
-        until(&desk, &format!("halted.{rule}"), 0).await?;
+    for path in ["halted.pairs", "old.flood"] {
+        until(&desk, path, 0).await?;
     }
     let status = desk.read("").reduced_by("status").await?.into_bag().await?;
     let status = status.ok_or("the rules have no status")?;

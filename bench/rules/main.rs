@@ -12,7 +12,7 @@
 //! Then how long an alarm takes: from a write to the event of its conclusion, beside the event of the write. Also at
 //! another node, through a mirror; and what a change costs a mirror of 100,000 bag nodes, beside one of 1,000.
 //!
-//! And what it costs to replace one of 500 rules over 100,000 facts, of which four do too much: they are halted, stopped or
+//! And what it costs to replace one of 500 rules over 100,000 facts, of which four do too much: they are held, stopped or
 //! cut, and the others go on.
 //!
 //! The best round of each counts. A missed aim fails the run.

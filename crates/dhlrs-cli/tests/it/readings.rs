@@ -170,7 +170,9 @@ fn old_matches_stay_listed_across_a_restart_without_options() {
     };
     says("has not reacted to 3 matches");
     node.dhlrs(&world, &["rm", "//r/old.drop"]).ok();
-    says("has reached its rate limit (pace=N), and 1 of");
+    until("the removals", || {
+        node.dhlrs(&world, &["ls", "//main/buttons"]).out.is_empty()
+    });
 }
 
 #[test]

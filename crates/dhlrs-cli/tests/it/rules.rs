@@ -263,7 +263,12 @@ fn halted_and_stopped_rules_say_why() {
     let orders = (0..1_100).map(|n| format!(r#""o{n}":{{"open":true}}"#));
     let orders = orders.collect::<Vec<_>>().join(",");
     world.file("orders.json", format!("{{{orders}}}"));
-    let server = world.serve(&["--store", "shop", "--store", "desk=rules:flood.rules"]);
+    let server = world.serve(&[
+        "--store",
+        "shop",
+        "--store",
+        "desk=rules:flood.rules,brake=1000",
+    ]);
     // The options of the connection may stand before `rules`, too.
     let ask = |words: &[&str]| world.dhlrs(&[&["--via", &server.url], words].concat());
     ask(&["import", "//shop/orders", "orders.json"]).ok();

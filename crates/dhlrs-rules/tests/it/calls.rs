@@ -121,14 +121,15 @@ fn short_matches_get_their_calls_in_order_with_their_values_and_keep_their_keys(
         plant.step(0, pump("p", bar));
     }
     let first = plant.call_all(0, &busy());
-    let told: Vec<&str> = first.iter().map(|(_, told)| told.as_str()).collect();
-    assert_eq!(told, ["p 9", "p 12", "p 9"]);
-    let keys: BTreeSet<&String> = first.iter().map(|(key, _)| key).collect();
-    assert_eq!(keys.len(), 3);
 
     // Not even the rule has to stay.
     let mut plant = plant.restarted("", 50, Changes::new());
-    assert_eq!(plant.call_all(50, &done()), first);
+    let all = plant.call_all(50, &done());
+    assert_eq!(first, all[..1]);
+    let told: Vec<&str> = all.iter().map(|(_, told)| told.as_str()).collect();
+    assert_eq!(told, ["p 9", "p 12", "p 9"]);
+    let keys: BTreeSet<&String> = all.iter().map(|(key, _)| key).collect();
+    assert_eq!(keys.len(), 3);
     assert_eq!(plant.records, BTreeMap::new());
 }
 
@@ -257,7 +258,7 @@ fn the_rate_limit_bounds_the_waiting_calls() {
     assert_eq!(plant.reasoner.halted().len(), 1);
     assert_eq!(plant.records.len(), 10);
     // The halt keeps back no call that is logged.
-    assert_eq!(plant.told(0, &busy()).len(), 5);
+    assert_eq!(plant.told(0, &busy()).len(), 1);
     assert_eq!(plant.told(1, &done()).len(), 10);
     assert_eq!(plant.reasoner.halted().len(), 1);
 }
@@ -325,7 +326,7 @@ fn a_held_call_and_the_next_one_of_its_match_have_different_keys() {
     assert_eq!(plant.told(600, &busy()), ["p 9"]);
     plant.step(600, pump("p", 1));
     plant.step(600, pump("p", 10));
-    assert_eq!(plant.told(601, &done()), ["p 10", "p 9"]);
+    assert_eq!(plant.told(601, &done()), ["p 9", "p 10"]);
 }
 
 #[test]
@@ -386,6 +387,58 @@ fn an_answer_is_cut_to_the_size_of_a_value() {
     };
     assert_eq!(answer.as_ref().unwrap().len(), VALUE_BYTES_MAX / 3 * 3);
     assert_eq!(plant.warnings.len(), 1);
+}
+
+#[test]
+fn calls_for_the_same_facts_keep_their_order_across_rules_and_restarts() {
+    for per in ["per p", "per p, p.bar"] {
+        let text = format!(
+            r#"{PUMPS} rule "low" {per} salience 9 when p: Pump(bar < 2) then call page(pump: p.id, bar: p.bar)"#
+        );
+        let mut plant = Plant::new(&text);
+        for bar in [9, 1, 10, 0] {
+            plant.step(0, pump("p", bar));
+        }
+        assert_eq!(plant.told(0, &busy()), ["p 9"]);
+        plant.step(0, pump("q", 9));
+        assert_eq!(plant.told(0, &done()), ["q 9"]);
+        let mut plant = plant.restarted(&text, 2, pump("p", 0));
+        plant.step(2, pump("p", 11));
+        let mut plant = plant.restarted(&text, 3, pump("p", 11));
+        assert_eq!(
+            plant.told(3, &refused()),
+            ["p 9", "p 1", "p 10", "p 0", "p 11"]
+        );
+    }
+}
+
+#[test]
+fn commands_keep_their_order_by_topic() {
+    let mut plant = Plant::new(PUMPS);
+    let (options, _) = FunctionOptions::new().for_commands(60_000, "bars/+", &["bar"]);
+    plant.reasoner.set_function_options("page", options);
+    for (id, bar) in [("a", 9), ("b", 9), ("c", 10)] {
+        plant.step(0, pump(id, bar));
+    }
+    assert_eq!(plant.told(0, &busy()), ["a 9", "c 10"]);
+    assert_eq!(plant.told(1, &done()), ["a 9", "b 9", "c 10"]);
+}
+
+#[test]
+fn waiting_for_a_worker_is_no_attempt() {
+    let options = FunctionOptions::new().tries(1);
+    let mut plant = Plant::new(PUMPS);
+    plant
+        .reasoner
+        .set_function_options("page", options.fetched(0));
+    plant.step(0, pump("p", 9));
+    assert_eq!(plant.told(1_000_000, &done()), [""; 0]);
+    plant
+        .reasoner
+        .set_function_options("page", options.fetched(1));
+    assert_eq!(plant.told(1_000_000, &Outcome::Unavailable), ["p 9"]);
+    assert_eq!(plant.told(1_000_001, &done()), ["p 9"]);
+    assert_eq!((plant.failed().len(), plant.warnings.len()), (0, 0));
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use dhlrs_bag::{Timestamp, Value};
 use dhlrs_rules::{
-    Changes, Functions, HaltReason, Outcome, PACED_CALLS_MAX, Reasoner, Record, RecordState, Rules,
+    Changes, FunctionOptions, Functions, HaltReason, Outcome, PACED_CALLS_MAX, Reasoner, Record,
+    RecordState, Rules,
 };
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -48,13 +49,117 @@ fn a_paced_rule_calls_a_burst_at_once_and_the_rest_evenly() {
         [1, 10, 60]
     );
     assert!(reasoner.slowed().contains("r"));
+}
+
+#[test]
+fn matches_beyond_the_pending_calls_wait_and_halt_nothing() {
+    let mut reasoner = reasoner(PAGE);
+    reasoner.set_pace(1.try_into().ok());
     assert_eq!(
-        reasoner
-            .step(at(500), pumps(3_000..3_000 + PACED_CALLS_MAX, 1))
-            .halted
-            .len(),
-        1
+        reasoner.step(at(0), pumps(0..PACED_CALLS_MAX, 1)).halted,
+        []
     );
+    reasoner.step(at(0), pumps(PACED_CALLS_MAX..PACED_CALLS_MAX + 2, 1));
+    reasoner.step(
+        at(0),
+        Changes::new().remove("Pump", &PACED_CALLS_MAX.to_string()),
+    );
+    assert_eq!(calls(&mut reasoner, 0), 1);
+    let status = reasoner.status("r").unwrap();
+    assert_eq!(
+        (status.pending, status.missed_calls, status.halted),
+        (PACED_CALLS_MAX, 1, None)
+    );
+}
+
+#[test]
+fn a_restart_keeps_the_debt_even_if_no_call_is_pending_and_the_clock_is_set_back() {
+    for (restart, later, expected) in [(1_010, 1_010, 10), (0, 5, 5)] {
+        let mut before = reasoner(PAGE);
+        before.set_pace(60.try_into().ok());
+        before.step(at(1_000), pumps(0..60, 1));
+        let mut debt = None;
+        while let Some(call) = before.next(at(1_000)) {
+            let step = before.settle(at(1_000), &call, Outcome::Answered { answer: "".into() });
+            debt = step
+                .records
+                .into_iter()
+                .find(|record| matches!(record.state, Some(RecordState::Paced { .. })));
+        }
+        let debt = debt.unwrap();
+        let mut after = reasoner(PAGE);
+        after.set_pace(60.try_into().ok());
+        after.restore([Record {
+            rule: debt.rule,
+            key: debt.key,
+            state: debt.state.unwrap(),
+        }]);
+        after.step(at(restart), pumps(100..200, 1));
+        assert_eq!(
+            calls(&mut after, restart) + calls(&mut after, later),
+            expected
+        );
+    }
+}
+
+#[test]
+fn the_calls_of_workers_are_not_paced() {
+    let mut reasoner = reasoner(PAGE);
+    reasoner.set_pace(5.try_into().ok());
+    reasoner.set_function_options("page", FunctionOptions::new().fetched(1));
+    reasoner.step(at(0), pumps(0..50, 1));
+    assert_eq!(calls(&mut reasoner, 0), 50);
+}
+
+#[test]
+fn only_an_explicit_expiry_counts_the_wait_for_the_pace() {
+    for (options, expected) in [
+        (FunctionOptions::new(), 300),
+        (FunctionOptions::new().expires_ms(60_000), 120),
+    ] {
+        let mut reasoner = reasoner(PAGE);
+        reasoner.set_pace(60.try_into().ok());
+        reasoner.set_function_options("page", options.for_commands(60_000, "+", &["id"]).0);
+        reasoner.step(at(0), pumps(0..300, 1));
+        assert_eq!(
+            (0..300)
+                .map(|second| calls(&mut reasoner, second))
+                .sum::<usize>(),
+            expected
+        );
+    }
+}
+
+#[test]
+fn writes_are_paced_only_in_a_cycle() {
+    for (causes, is_remote, expected) in [(&[][..], false, 50), (&["r"], false, 6), (&[], true, 6)]
+    {
+        let mut reasoner = reasoner(r#"rule "r" again when p: Pump(bar == 1) then set p.bar = 2"#);
+        reasoner.set_pace(5.try_into().ok());
+        reasoner.set_remote_sources(is_remote);
+        reasoner.step(at(0), pumps(0..1, 1));
+        let mut revision = 0;
+        while revision < 50
+            && let Some(write) = reasoner.next(at(0))
+        {
+            revision += 1;
+            reasoner.settle(at(0), &write, Outcome::Written { revision });
+            reasoner.step(at(0), pumps(0..1, 2).and("plant", revision));
+            reasoner.step(at(0), pumps(0..1, 1).caused_by(causes.iter().copied()));
+        }
+        assert_eq!(revision, expected);
+        assert_eq!(reasoner.slowed().len(), usize::from(expected < 50));
+    }
+}
+
+#[test]
+fn an_old_match_that_is_released_keeps_its_delay() {
+    let mut reasoner = reasoner(&PAGE.replace("per p", "per p after 10s"));
+    reasoner.expect_old_matches(["r".into()].into());
+    let record = reasoner.step(at(0), pumps(0..1, 1)).records.remove(0);
+    assert_eq!(record.state, Some(RecordState::Old { at: at(0) }));
+    reasoner.forget(at(1), record.key);
+    assert_eq!([9, 10].map(|seconds| calls(&mut reasoner, seconds)), [0, 1]);
 }
 
 #[test]

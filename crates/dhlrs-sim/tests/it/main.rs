@@ -26,6 +26,7 @@ mod mirrors;
 #[path = "../../../dhlrs-reducer/tests/it/naive/mod.rs"]
 mod naive;
 mod own_facts;
+mod paces;
 mod replicas;
 mod rooted;
 mod routes;
