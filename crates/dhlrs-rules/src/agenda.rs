@@ -96,6 +96,10 @@ pub(crate) struct Agenda {
     begun: u64,
     /// Whether a write of own facts was lost because its rule could not react, and the caller has not asked since.
     pub(crate) has_lost_own: bool,
+    /// Each source store to which a write was lost since the caller has asked, with the rule of that write.
+    pub(crate) lost_writes: BTreeMap<Text, Text>,
+    /// The ended matches whose writes a new match replaces.
+    replaced: BTreeSet<Key>,
     /// The work that each rule's writes of own facts have caused in this revision.
     efforts: BTreeMap<usize, own_facts::Effort>,
     /// Matches whose calls wait for a replica to catch up. Each value is the time in ns at which the match's `after`
@@ -156,6 +160,7 @@ pub(crate) struct Manner {
     /// or an alarm would stay open for ever.
     pub(crate) is_never_skipped: bool,
     pub(crate) again: bool,
+    pub(crate) drops: crate::rules::Drops,
     pub(crate) target: Target,
     /// Whether the store persists the rule's reaction state.
     pub(crate) has_records: bool,

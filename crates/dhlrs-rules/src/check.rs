@@ -9,6 +9,7 @@ pub(crate) mod formulas;
 mod joins;
 mod moments;
 mod per;
+mod writes;
 
 use std::{collections::BTreeMap, fmt};
 
@@ -95,6 +96,7 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     // Look for cycles only if all rules are valid: an invalid rule is omitted, but may be part of a cycle.
     if checker.mistakes.is_empty() {
         checker.circles(&rules);
+        writes::check(&mut checker, &mut rules);
     }
     if !checker.mistakes.is_empty() {
         return Err(refused(checker.mistakes));

@@ -76,6 +76,19 @@ pub(crate) struct Rule {
     pub(crate) places: Vec<MatchedFact>,
     pub(crate) conditions: Vec<Condition>,
     pub(crate) then: Then,
+    pub(crate) drops: Drops,
+}
+
+/// The consequence if a match ends before its write to a source store has run.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Drops {
+    /// The change that has ended the match would have overwritten the write.
+    #[default]
+    Harmless,
+    /// The write is lost, unless the same facts match again with the same values of these path steps.
+    Replaceable(Vec<Expression>),
+    /// The write is lost, because later writes build on it.
+    Lost,
 }
 
 /// One fact of a match.

@@ -307,14 +307,14 @@ fn why_not_names_a_cut_loop() {
     let world = World::new();
     world.file(
         "r.rules",
-        r#"fact Tally(n) at "main/t.{id}" rule "up" when o: Tally() then set o.n = o.n + 1"#,
+        r#"fact Tally(n) at "main/t.{id}" rule "up" when o: Tally() then put Tally(id: o.id + "x", n: 2)"#,
     );
     let node = world.serve(&["--store", "main", "--store", "r=rules:r.rules"]);
     node.dhlrs(&world, &["set", "//main/t.a.n", "1"]).ok();
     let why_not = || {
         world
             .dhlrs(&[
-                "rules", "why-not", "//r", "up", "o.id=a", "--via", &node.url,
+                "rules", "why-not", "//r", "up", "o.id=ax", "--via", &node.url,
             ])
             .out
     };
@@ -322,7 +322,7 @@ fn why_not_names_a_cut_loop() {
         why_not().contains("1 match was cut as a loop")
     });
     assert_eq!(
-        node.dhlrs(&world, &["get", "//main/t.a.n"]).ok().trim(),
+        node.dhlrs(&world, &["get", "//main/t.ax.n"]).ok().trim(),
         "2"
     );
 }

@@ -1,10 +1,52 @@
 //! Counts the reactions that did not happen, because their matches ended first.
 
-use super::{Agenda, Target};
+use std::collections::BTreeSet;
+
+use super::{Agenda, Now, Source, Target, Wait};
+use crate::{
+    Key,
+    network::{Delta, Slot},
+    rules::Drops,
+};
 
 impl Agenda {
-    /// Records that due matches of a rule have ended.
-    pub(super) fn note_unwritten(&mut self, rule: usize, count: u64) {
+    /// Records the ending matches whose facts match again, and write to the same paths. Call it before they end.
+    pub(super) fn note_replaced(&mut self, now: &Now<'_>, source: &Source, delta: &Delta) {
+        let rule = &self.rules[source.rule];
+        let Drops::Replaceable(labels) = &rule.manner.drops else {
+            return;
+        };
+        // The slots of an earlier rule set belong to other tables.
+        if self.is_deliberate || delta.plus.is_empty() || rule.status.matches == 0 {
+            return;
+        }
+        let target = |slots: &[Slot], bytes: &mut Vec<u8>| {
+            let tuple = now.view.tuple(slots);
+            let labels = labels.iter().map(|label| label.value(&tuple).to_string());
+            let labels = Vec::from_iter(labels);
+            (source.parts.facts_key(&tuple, bytes), labels)
+        };
+        let begun = delta.plus.chunks(source.width);
+        let begun = BTreeSet::from_iter(begun.map(|slots| target(slots, &mut self.bytes)));
+        let cleared = delta.clears.then(|| rule.matches.all()).into_iter();
+        let cleared = cleared.flatten().map(|(at, _)| rule.matches.slots(at));
+        for slots in cleared.chain(delta.minus.chunks(source.width)) {
+            if begun.contains(&target(slots, &mut self.bytes)) {
+                let key = source.parts.key(&now.view.tuple(slots), &mut self.bytes);
+                self.replaced.insert(key);
+            }
+        }
+    }
+
+    /// Keeps only the write in flight, whose precondition may still fail.
+    pub(super) fn forget_replaced(&mut self) {
+        let waits = &self.waits;
+        self.replaced
+            .retain(|key| matches!(waits, Some(Wait::Outcome(running)) if running == key));
+    }
+
+    /// Records that due matches of a rule have ended. `key` is `None` for plain matches.
+    pub(super) fn note_unwritten(&mut self, rule: usize, count: u64, key: Option<Key>) {
         if count > 0 && !self.is_deliberate && self.is_backlogged(&self.rules[rule].manner.name) {
             return self.note_uncalled_because(rule, "the rule had too many pending calls");
         }
@@ -20,6 +62,13 @@ impl Agenda {
         let (Target::Store(store), true) = (&rule.manner.target, is_drop) else {
             return;
         };
+        if !matches!(rule.manner.drops, Drops::Harmless)
+            && !self.is_history
+            && key.is_none_or(|key| !self.replaced.contains(&key))
+        {
+            self.lost_writes
+                .insert(store.clone(), rule.manner.name.clone());
+        }
         rule.status.dropped_writes += count;
         if rule.status.dropped_writes == count {
             let line = format!(

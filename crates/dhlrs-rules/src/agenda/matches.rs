@@ -41,6 +41,7 @@ impl Agenda {
         // Process removals before additions. A match that is removed and immediately added again is recognised by its
         // key, and does not end.
         for (source, delta) in &sources {
+            self.note_replaced(now, source, delta);
             let needs_keys = self.has_answers || begun.contains(&source.rule);
             if delta.clears {
                 self.end_all(now, source, needs_keys, &mut ended);
@@ -133,6 +134,7 @@ impl Agenda {
         for key in std::mem::take(&mut self.suspects) {
             self.forget_ended(key);
         }
+        self.forget_replaced();
         let awaited = self.end_succession();
         for (key, record) in std::mem::take(&mut self.restored) {
             if self.is_unknown(&record.rule) || awaited.contains(&record.rule) {
@@ -178,7 +180,7 @@ impl Agenda {
         for index in keyed {
             ended.extend(self.end(now, source, index, needs_keys));
         }
-        self.note_unwritten(source.rule, self.rules[source.rule].plain);
+        self.note_unwritten(source.rule, self.rules[source.rule].plain, None);
         let rule = &mut self.rules[source.rule];
         rule.forget_plain(rule.plain);
         (rule.matches, rule.queue) = Default::default();
@@ -197,7 +199,7 @@ impl Agenda {
         reacting.matches.remove(index);
         let Standing::Keyed { key, at, .. } = standing else {
             reacting.forget_plain(1);
-            self.note_unwritten(rule, 1);
+            self.note_unwritten(rule, 1, None);
             return None;
         };
         let group = self.groups.get_mut(&key)?;
@@ -464,7 +466,7 @@ impl Agenda {
         }
         let Group { rule, state, .. } = *group;
         self.groups.remove(&key);
-        self.note_unwritten(rule, u64::from(state == State::Due));
+        self.note_unwritten(rule, u64::from(state == State::Due), Some(key));
         if self.held.remove(&key).is_some() && state == State::Waiting {
             self.note_uncalled(rule);
         }

@@ -92,7 +92,7 @@ impl Agenda {
                     .get(&key)
                     .is_some_and(|group| group.state == State::Running)
                 {
-                    self.note_unwritten(index, 1);
+                    self.note_unwritten(index, 1, Some(key));
                 }
                 self.waits = wait(seen.unwrap_or(0).saturating_add(1));
                 self.try_again(now, key, None);

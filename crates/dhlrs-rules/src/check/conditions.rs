@@ -35,6 +35,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         after_ns: 0,
         after: None,
         again: tree.again.is_some(),
+        drops: crate::rules::Drops::Harmless,
         places: Vec::new(),
         conditions: Vec::new(),
         then: Then::Emit(Vec::new()),

@@ -1,5 +1,7 @@
 //! Writes own facts. Each write is evaluated like a revision, so the result does not depend on the pace of the source.
 
+use std::collections::BTreeMap;
+
 use dhlrs_bag::Text;
 
 use super::{Changed, Reasoner, fields};
@@ -24,6 +26,13 @@ impl Reasoner {
     #[doc(hidden)]
     pub fn take_lost_own_writes(&mut self) -> bool {
         std::mem::take(&mut self.agenda.has_lost_own)
+    }
+
+    /// Returns each source store to which a write was lost since the last call, with the rule of that write. A write is
+    /// lost if its match ends before it runs, and no later write replaces it.
+    #[doc(hidden)]
+    pub fn take_lost_writes(&mut self) -> BTreeMap<Text, Text> {
+        std::mem::take(&mut self.agenda.lost_writes)
     }
 
     /// Returns the lines that the rules have logged.

@@ -11,7 +11,7 @@ use crate::{
     changes::Change,
     label::{label, path},
     network::{NodeId, Planned, placed, placed_actions},
-    rules::{Action, Rule, Then},
+    rules::{Action, Drops, Rule, Then},
 };
 
 impl Reasoner {
@@ -83,6 +83,14 @@ impl Reasoner {
                         .iter()
                         .any(|action| matches!(action, Action::Remove { .. }))),
             again: rule.again,
+            drops: match &rule.drops {
+                Drops::Replaceable(labels) => {
+                    let tables = &self.planned.rules[order].tables;
+                    let labels = labels.iter().map(|label| placed(label, tables, None));
+                    Drops::Replaceable(labels.collect())
+                }
+                other => other.clone(),
+            },
             has_records: target != Target::Log && !self.rules.is_alone,
             target,
             keeps_answer: actions

@@ -21,3 +21,4 @@ mod numbers;
 mod paces;
 mod reactions;
 mod remedies;
+mod writes;

@@ -14,7 +14,8 @@ fn at(seconds: i64) -> Timestamp {
 
 fn reasoner(text: &str) -> Reasoner {
     let options = Options::of_store([7; 16]);
-    Reasoner::with_options(Rules::parse(text).unwrap(), Functions::new(), options).unwrap()
+    let rules = Rules::parse_saved("rules", text).unwrap();
+    Reasoner::with_options(rules, Functions::new(), options).unwrap()
 }
 
 const ORDERS: &str = r#"

@@ -163,20 +163,15 @@ fn chained_rules_see_a_deadline_pass_together_also_across_restarts() {
 #[test]
 fn waiting_matches_act_and_a_rule_that_feeds_itself_acts_once() {
     let (mut site, [a]) = Site::new(["a"]);
-    let text = r#"fact Guest(seated, n) at "main/guests.{id}" fact Hall(free, visits) at "main/halls.{id}"
+    let text = r#"fact Guest(seated, n) at "main/guests.{id}" fact Hall(free) at "main/halls.{id}"
         rule "seat" when g: Guest(seated == 0) h: Hall(free > 0) then set g.seated = 1 set h.free = h.free - 1
-        rule "visit" when g: Guest() h: Hall() then set h.visits = h.visits + 1
-        rule "count" when o: Guest(n >= 0) then set o.n = o.n + 1"#;
+        rule "invite" when o: Guest(n == 0) then put Guest(id: o.id + "x", n: 0)"#;
     site.rules(a, "r", text);
     let guests = (0..25).map(|n| set(&format!("guests.g{n}.seated"), 0));
     site.write(
         a,
         "main",
-        guests.chain([
-            set("halls.h.free", 20),
-            set("halls.h.visits", 0),
-            set("guests.g0.n", 0),
-        ]),
+        guests.chain([set("halls.h.free", 20), set("guests.g0.n", 0)]),
         10_000,
     );
     let shown = |path: &str| shown(&site.0, a, "main", path).unwrap();
@@ -186,13 +181,11 @@ fn waiting_matches_act_and_a_rule_that_feeds_itself_acts_once() {
             .sum::<i64>(),
         20
     );
-    assert_eq!(
-        ["halls.h.free", "halls.h.visits", "guests.g0.n"].map(shown),
-        [0, 25, 1]
-    );
+    assert_eq!(shown("halls.h.free"), 0);
+    assert_eq!(site.count(a, "main", "guests"), 26);
     let cut = site.warnings("a loop was stopped");
     assert!(
-        cut.len() == 2 && cut.iter().all(|line| !line.contains("rule seat")),
+        cut.len() == 1 && cut.iter().all(|line| !line.contains("rule seat")),
         "{cut:?}"
     );
 }

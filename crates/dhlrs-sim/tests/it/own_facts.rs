@@ -1,5 +1,5 @@
-//! Own facts, writes and calls depend on the sequence of readings, and not on their pace, on crashes, on a full disk or on
-//! the clock.
+//! Own facts, writes and calls depend on the sequence of readings, and not on their pace, on crashes, on a full disk, on
+//! the names of rules or on the clock.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ rule "raise" when p: Probe(t > 80) not Hot(id == p.id) then put Hot(id: p.id, si
 rule "clear" when h: Hot() p: Probe(id == h.id, t < 50) then remove h
 rule "count" per h when h: Hot() s: State(id == h.id) then set s.excursions = s.excursions + 1
 rule "tell" per h when h: Hot() then call hot(n: h.since)
-rule "jump" when p: Probe() s: State(id == p.id, n != p.n) if p.t - s.last > 60 then call jump(n: p.n)
+rule "jump" per p, p.n when p: Probe() s: State(id == p.id, n != p.n) if p.t - s.last > 60 then call jump(n: p.n)
 "#;
 
 fn site(seed: u64, text: &str) -> (Cluster, NodeIndex) {
@@ -77,10 +77,19 @@ fn disturb(cluster: &mut Cluster, node: NodeIndex) {
     }
 }
 
-/// Writes bursts of readings, with faults. Returns those that the source has kept.
+/// Loads the same rules under other names.
+fn rename(cluster: &mut Cluster, node: NodeIndex, round: u32) {
+    let text = RULES.replace("rule \"", &format!("rule \"v{round} "));
+    let load = Edit::set("rules".parse().unwrap(), text);
+    let call = cluster.write(node, "a/p/r", vec![load.into()], 5_000);
+    cluster.run_for(100);
+    assert!(matches!(cluster.answer(call), Some(Ok(_))));
+}
+
+/// Writes bursts of readings, with faults and renames. Returns those that the source has kept.
 fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
     let mut readings: Vec<Reading> = Vec::new();
-    for _ in 0..12 {
+    for round in 0..12 {
         for _ in 0..cluster.dice().between(1, 30) {
             let first = cluster.dice().roll(3);
             // The writes for 40 probes need several steps.
@@ -114,6 +123,9 @@ fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
         disturb(cluster, node);
         cluster.run_for(6_000);
         readings.truncate(shown(cluster, node, "main", "count").unwrap_or(0) as usize);
+        if cluster.dice().chance(25) {
+            rename(cluster, node, round);
+        }
     }
     readings
 }
@@ -167,6 +179,15 @@ fn law_any_bursts_crashes_and_full_disks_give_the_result_of_a_plain_loop() {
             Some(sales.map(|reading| reading.2).sum()),
             "seed {seed}"
         );
+        let mut latest = BTreeMap::new();
+        for call in cluster.rule_calls() {
+            let n = call.arguments[0].1.as_int().unwrap();
+            let earlier = latest.insert((&call.function, readings[n as usize].0), n);
+            assert!(
+                earlier <= Some(n),
+                "seed {seed}: {call:?} after {earlier:?}"
+            );
+        }
         let made = cluster.rule_calls().iter().map(|call| {
             (
                 &call.key,
@@ -186,6 +207,23 @@ fn law_any_bursts_crashes_and_full_disks_give_the_result_of_a_plain_loop() {
             "seed {seed}"
         );
     }
+}
+
+#[test]
+fn a_write_that_a_burst_loses_is_a_problem_also_after_a_restart() {
+    const ALARM: &str = r#"fact Probe(t) at "main/probes.{id}" fact Alarm(on) at "main/alarms.{id}"
+        rule "alarm" when p: Probe(t > 80) then put Alarm(id: p.id, on: 1)"#;
+    let (mut cluster, node) = site(1, ALARM);
+    for t in [10, 95, 10] {
+        cluster.write(node, "a/p/main", vec![set("probes.p.t", t)], 5_000);
+    }
+    cluster.run_for(500);
+    cluster.crash(node, Loss::Process);
+    cluster.restart(node);
+    cluster.run_for(500);
+    assert_eq!(shown(&cluster, node, "main", "alarms.p.on"), None);
+    let problems = format!("{:?}", cluster.status(node, "r").unwrap());
+    assert!(problems.contains("a write of rule alarm"), "{problems}");
 }
 
 #[test]

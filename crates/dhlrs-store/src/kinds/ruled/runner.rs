@@ -98,6 +98,11 @@ impl Ruled {
         if std::mem::take(&mut self.is_analysis_stale) {
             concluded.warnings.extend(self.analyse(cx));
         }
+        if let Some(reasoner) = &mut self.reasoner {
+            let lost = reasoner.take_lost_writes().into_iter();
+            let lost = lost.filter_map(|(store, rule)| own_facts::lost_write(&store, &rule));
+            concluded.edits.extend(lost);
+        }
         if let Some(leading) = &mut self.leading {
             leading.keep(&concluded.edits, &self.own);
             if concluded.has_read
