@@ -181,7 +181,7 @@ function mirrors(stores) {
 function rules({ name, rules: own }) {
   /** @type {(part: string) => [string, Json][]} */
   const named = (part) => Object.entries(own[part] ?? {});
-  const reacts = own.reacts ? "here" : own.reacts_at ? `at ${own.reacts_at}` : "no";
+  const reacts = own.reacts ? "here" : own.reacts_at && own.reacts_at !== "none" ? `at ${own.reacts_at}` : "no";
   return card(
     `Rules ${name}`,
     list([["Health", judged(own.health, "healthy")], ["Reacts", reacts], ["Sources", named("sources").map(([store]) => store).join(", ")]]),

@@ -84,7 +84,7 @@ pub struct RulesView {
     pub health: HealthGrade,
     /// Whether this process executes the reactions.
     pub reacts: bool,
-    /// The value of the option `reacts`. `None`: the option is not set, or this process executes the reactions.
+    /// The value of the option `reacts`, or its default `//STORE`. `None`: it has neither, or this process executes the reactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reacts_at: Option<String>,
     /// The name of this process. Present only if `reacts_at` is set.

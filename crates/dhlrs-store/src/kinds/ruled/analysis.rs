@@ -146,13 +146,13 @@ impl Analysis {
         self.reactions.iter().flat_map(|(_, own)| &own.awaited)
     }
 
-    /// Returns the stores that a reacting rule depends on.
-    pub(super) fn origins_of(&self, rule: &str) -> Option<&BTreeSet<StoreName>> {
+    /// Returns the stores whose staleness suspends the reactions of a rule.
+    pub(super) fn awaited_by(&self, rule: &str) -> Option<&BTreeSet<StoreName>> {
         let (_, dependencies) = self
             .reactions
             .iter()
             .find(|(outline, _)| outline.name == rule)?;
-        Some(&dependencies.stores)
+        Some(&dependencies.awaited)
     }
 
     pub(super) const fn has_reactions(&self) -> bool {

@@ -297,7 +297,7 @@ fn why_not(
     if let Some(halted) = halted {
         shown.set(["halted"], nodes::described(&halted).as_str());
     }
-    let origins = ruled.analysis.origins_of(rule);
+    let origins = ruled.analysis.awaited_by(rule);
     if let Some(mirror) = origins.and_then(|origins| origins.intersection(&ruled.stale).next()) {
         let reason = format!("rule {rule} waits, because the mirror {mirror} is too old");
         shown.set(["waits"], reason.as_str());
