@@ -10,6 +10,7 @@ mod messages;
 mod primitives;
 #[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
 mod program;
+mod reacts;
 mod rules;
 mod shards;
 mod steering;

@@ -364,20 +364,6 @@ fn a_reaction_to_a_not_over_a_mirror_warns_unless_its_layout_is_safe() {
 }
 
 #[test]
-fn reactions_without_a_node_to_react_warn() {
-    let (mut site, [a]) = Site::new(["a"]);
-    site.replica(a);
-    site.rules(a, "first", r#"fact In() at "field/a.{k}" fact Out(k) key k rule "out" when i: In() then emit Out(k: i.k)"#);
-    assert_eq!(site.warnings("reacts=here").len(), 0);
-    site.rules(
-        a,
-        "second",
-        r#"fact Out() at "first/Out.{k}" rule "tell" when o: Out() then call f(k: o.k)"#,
-    );
-    assert_eq!(site.warnings("reacts=here").len(), 1);
-}
-
-#[test]
 fn only_the_reactions_that_depend_on_a_stopped_rule_wait() {
     const ITEM: &str = r#"fact Item() at "main/items.{k}" fact Job() at "main/jobs.{k}" "#;
     let first = |more| {
@@ -429,8 +415,8 @@ fn a_mirror_holds_back_only_the_rules_that_depend_on_it() {
     const CHAINED: &str = r#"fact Open(id) at "first/Open.*" fact Forced(id) at "first/Forced.*""#;
     const REACTIONS: &str = r#"fact Lamp(on) at "main/lamps.{id}"
         rule "lamp" when o: Open() then put Lamp(id: o.id, on: true)
-        rule "chime" when o: Open() then call f(id: o.id)
-        rule "siren" when o: Forced() then call f(id: o.id)"#;
+        rule "chime" per o when o: Open() then call f(id: o.id)
+        rule "siren" per o when o: Forced() then call f(id: o.id)"#;
     for facts in [CONCLUSIONS, CHAINED] {
         let (mut site, [hut]) = Site::new(["hut"]);
         let office = site.0.add_node("office/p");

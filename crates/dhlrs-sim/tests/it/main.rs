@@ -11,6 +11,7 @@ mod bound_watches;
 mod chained_rules;
 mod deferred_syncs;
 mod determinism;
+mod distant_rules;
 mod durability;
 mod everyday_rules;
 mod forwards;

@@ -330,46 +330,6 @@ fn missed_revisions_are_replayed_or_named_in_a_warning() {
 }
 
 #[test]
-fn a_replica_that_catches_up_calls_only_for_matches_that_still_hold() {
-    let replica = |config: &mut dhlrs_store::Config| {
-        config.logged = true;
-        config.authority = Some(dhlrs_store::Authority::Replicated);
-    };
-    for seed in 0..5 {
-        let mut cluster = Cluster::new(seed);
-        let (office, post) = (cluster.add_node("a/p"), cluster.add_node("b/p"));
-        cluster.add_rules(office, "bell", gates(GATES), |config| config.logged = true);
-        cluster.add_store(office, "field", replica);
-        cluster.add_store(post, "field", replica);
-        cluster.run_for(500);
-        let turn = |cluster: &mut Cluster, gate: &str, opening: i64| {
-            let edits = [
-                set(&format!("gates.{gate}.opening"), opening),
-                // So that the history does not fit one message.
-                set("photo", format!("{opening:>20000}")),
-            ];
-            cluster.write(post, "b/p/field", edits.map(Into::into).into(), 5_000);
-            cluster.run_for(300);
-        };
-        turn(&mut cluster, "left", 500);
-        for opening in 1..=40 {
-            turn(&mut cluster, "main", opening);
-            turn(&mut cluster, "main", 0);
-        }
-        cluster.connect(office, post);
-        cluster.run_for(30_000);
-        let revisions = cluster.published(office, "field").unwrap().revision();
-        assert!(revisions > 10, "the history came in {revisions} revisions");
-        assert!(rung(&cluster).keys().eq(&[500]), "{:?}", rung(&cluster));
-
-        turn(&mut cluster, "main", 77);
-        turn(&mut cluster, "main", 0);
-        cluster.run_for(30_000);
-        assert!(rung(&cluster).keys().eq(&[77, 500]), "{:?}", rung(&cluster));
-    }
-}
-
-#[test]
 fn each_short_match_in_pipelined_writes_of_a_neighbour_gets_its_call() {
     let replica = |config: &mut dhlrs_store::Config| {
         config.logged = true;

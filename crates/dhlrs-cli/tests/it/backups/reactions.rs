@@ -104,14 +104,13 @@ fn a_crash_before_the_rules_have_seen_a_restore_repeats_nothing() {
 }
 
 #[test]
-fn a_restore_is_refused_if_another_replica_would_react() {
+fn a_restore_at_a_replica_names_the_rules_that_react_elsewhere() {
     let host = hotel("--store main=replicated --store desk=rules:direct.rules,reacts=far/main");
     host.run(
         "dhlrs set //main/visits.old.nights 2; dhlrs backup data saved; dhlrs rm //main/visits",
     )
     .ok();
-    says(&host.run(RESTORE), 2, &["desk/bill", "far/main", "--react"]);
-    host.run(&format!("{RESTORE} --react")).ok();
+    says(&host.run(RESTORE), 0, &["as already handled: desk/bill"]);
 }
 
 const ADMIT_CLERK: &str = "dhlrs access add $(dhlrs key --identity clerk)=clerk write main/visits";

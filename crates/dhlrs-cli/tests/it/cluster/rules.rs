@@ -30,14 +30,8 @@ fn reacts(kills: usize) {
         response(200, "")
     });
     let function = format!("book={}", hook.url);
-    let start = || {
-        site.spawn(site.serve(&[
-            "--store",
-            "desk=rules:desk.rules,reacts=//shop",
-            "--function",
-            &function,
-        ]))
-    };
+    let start =
+        || site.spawn(site.serve(&["--store", "desk=rules:desk.rules", "--function", &function]));
     let mut members: [Member; 3] = [(); 3].map(|()| {
         let member = start();
         member.says("shop: ");
