@@ -21,7 +21,7 @@ use crate::{
 
 const RULES: &str = r#"
 fact Door(opening: int) at "house/doors.{door}"
-rule "open" when d: Door(opening > 0) then call ring(door: d.door, opening: d.opening)
+rule "open" per d, d.opening when d: Door(opening > 0) then call ring(door: d.door, opening: d.opening)
 "#;
 
 fn house(world: &World, url: &str, more: &[&str]) -> Server {

@@ -92,6 +92,11 @@ impl Release {
     #[track_caller]
     fn exports_the_same(&self, server: &Server, node: &str, store: &str) {
         let shown = self.ask(server, &["export", &format!("//{store}"), "--typed"]);
+        // A rule store adds the names of its rules as a root attribute.
+        let shown = match shown.rsplit_once(r#","names":""#) {
+            Some((before, rest)) => before.to_owned() + rest.split_once('"').unwrap().1,
+            None => shown,
+        };
         let expected = self.read(&format!("{node}.{store}.json"));
         assert_eq!(shown, expected, "{}: {node}: {store}", self.commit);
     }
@@ -499,6 +504,47 @@ fn records_of_calls_count_as_before_and_an_unknown_zone_stops_no_rule() {
         warnings.any(|line| line.contains("no time zone \"Rome\"")),
         "{log}"
     );
+}
+
+#[test]
+fn a_saved_rule_without_per_keeps_running_and_mending_it_repeats_no_call() {
+    let words = [
+        "--store",
+        "alarms=rules:tanks.rules",
+        "--function",
+        "note=./note.sh",
+    ];
+    for is_edited_first in [false, true] {
+        let release = Release::new("af13269");
+        let script = release.world.file("note.sh", "#!/bin/sh\ncat >> noted\n");
+        fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
+        let saved = release.read("tanks.rules");
+        let mended = saved.replace("\"low\"", "\"dry\" per t, t.level");
+        release.world.file(
+            "tanks.rules",
+            if is_edited_first { &mended } else { &saved },
+        );
+        let plant = release.open("plant", "main", &words);
+        let status = || plant.dhlrs(&release.world, &["rules", "status", "//alarms"]);
+        release.ask(&plant, &["set", "//main/tanks.t2.level", "5"]);
+        if !is_edited_first {
+            release.ask(&plant, &["wait", "//alarms/fired.low.#1"]);
+            assert!(status().out.contains("`per t, t.level`"), "{:?}", status());
+            release.ask(&plant, &["rules", "load", "//alarms", "tanks.rules"]);
+            release.world.file("tanks.rules", &mended);
+            release.ask(&plant, &["rules", "load", "//alarms", "tanks.rules"]);
+        }
+        release.ask(&plant, &["wait", "//alarms/fired.dry.#1"]);
+        status().ok();
+        let noted = fs::read_to_string(release.world.path("noted")).unwrap();
+        assert_eq!(
+            (
+                noted.matches("\"t1\"").count(),
+                noted.matches("\"t2\"").count()
+            ),
+            (0, 1)
+        );
+    }
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn a_load_lists_the_rules_that_differ_and_the_reactions_that_repeat() {
     assert_eq!(tried(&COLD.replace("> 8", "> 6")), "rule warm changes");
     assert_eq!(
         tried(&COLD.replace("\"warm\"", "\"hot\"").replace("> 8", "> 6")),
-        format!("rule hot comes\nrule warm goes\n{repeats} hot: call tell(fridge: \"f1\")")
+        "rule hot comes\nrule warm goes"
     );
     let renamed = tried(&COLD.replace("Fridge", "Cooler"));
     assert!(
@@ -62,15 +62,13 @@ fn a_load_lists_the_rules_that_differ_and_the_reactions_that_repeat() {
     node.terminate();
     world.file("cold.rules", COLD.replace("\"warm\"", "\"hot\""));
     let node = lab(&world);
-    until("the second call", || {
+    until("the record has moved", || {
         node.dhlrs(&world, &["get", "//watch/fired.hot"]).code == 0
     });
+    let status = rules(&world, &node, &["status", "//watch"]).ok();
+    assert!(!status.contains("function tell"), "{status}");
     let log = node.terminate().err;
-    assert!(
-        log.contains("rule hot react to existing matches (1)"),
-        "{log}"
-    );
-    assert_eq!(log.matches("existing matches").count(), 1, "{log}");
+    assert!(!log.contains("existing matches"), "{log}");
 
     world.file("cold.rules", "");
     let log = lab(&world).terminate().err;

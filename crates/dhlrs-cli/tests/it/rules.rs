@@ -366,16 +366,36 @@ fn a_name_that_the_earlier_store_does_not_conclude_is_warned_of() {
 }
 
 #[test]
-fn status_and_why_not_name_an_after_that_starts_again() {
+fn check_run_serve_and_load_refuse_the_same_texts() {
     let world = World::new();
-    let text = r#"fact Fan(rpm) at "main/fans.{id}" rule "slow" after 1h when f: Fan(rpm < 900) then log f.rpm"#;
-    world.file("fans.rules", text);
-    let server = world.serve(&["--store", "main", "--store", "air=rules:fans.rules"]);
-    server
-        .dhlrs(&world, &["set", "//main/fans.roof.rpm", "850"])
-        .ok();
-    for question in [&["status", "//air"][..], &["why-not", "//air", "slow"]] {
-        let done = world.dhlrs(&[&["rules"], question, &["--via", &server.url]].concat());
-        assert!(done.out.contains("add `per f`"), "{done:?}");
+    world.file("none.rules", "");
+    let server = world.serve(&["--store", "main", "--store", "air=rules:none.rules"]);
+    for (rule, remedy) in [
+        ("after 1h when f: Fan() then log f.rpm", "`per f, f.rpm`"),
+        (
+            "when f: Fan() then log twice(f.rpm)",
+            "no function \"twice\"",
+        ),
+    ] {
+        let fact = r#"fact Fan(rpm) at "main/fans.{id}""#;
+        world.file("fans.rules", format!("{fact} rule \"slow\" {rule}"));
+        for words in [
+            &["rules", "check", "fans.rules"][..],
+            &["rules", "run", "fans.rules"],
+            &["rules", "load", "//air", "fans.rules", "--via", &server.url],
+            &[
+                "serve",
+                "--memory",
+                "--listen",
+                "ws://127.0.0.1:0",
+                "--store",
+                "main",
+                "--store",
+                "air=rules:fans.rules",
+            ],
+        ] {
+            let done = world.dhlrs(words);
+            assert!(done.code != 0 && done.err.contains(remedy), "{done:?}");
+        }
     }
 }

@@ -21,4 +21,5 @@ mod numbers;
 mod paces;
 mod reactions;
 mod remedies;
+mod renames;
 mod writes;

@@ -351,11 +351,8 @@ fn records_stay_with_their_rule_when_the_text_changes() {
         &mut reasoner,
         "rule \"other\" when o: Order() then call sms(text: o.id)",
     );
-    assert_eq!(
-        records(&step),
-        ["none tell", "pending other", "waiting other"]
-    );
-    assert_eq!(reasoner.next(at(0)).unwrap().rule, "other");
+    assert_eq!(records(&step), ["fired other", "none tell"]);
+    assert_eq!(reasoner.next(at(0)), None);
 }
 
 #[test]

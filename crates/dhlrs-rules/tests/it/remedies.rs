@@ -42,18 +42,55 @@ fn errors_say_what_to_write() {
 }
 
 #[test]
-fn a_call_that_repeats_with_each_reading_warns() {
-    for (rule, warnings) in [
-        ("when b: Bin(kg > 9) then call f(kg: b.kg)", 1),
+fn a_call_or_a_delay_with_a_changing_field_is_refused_with_both_spellings() {
+    let heaviest = "when g: from Bin() by at take top = max(kg) then";
+    for (rule, facts, fields) in [
         (
-            r#"when b: Bin(kg > 9) then emit Out(id: b.id, v: b.kg) rule "s" when o: Out() then call f(v: o.v)"#,
-            1,
+            "when b: Bin() then call f(id: b.id, kg: b.kg + 1)",
+            "b",
+            "b.kg",
         ),
-        ("per b when b: Bin(kg > 9) then call f(kg: b.kg)", 0),
-        ("when b: Bin(kg > 9) then call f(id: b.id)", 0),
-        ("when b: Bin(kg > 9) then call f(kg: b.kg, at: b.at)", 0),
+        (
+            "when b: Bin() then call f(kg: b.kg, at: b.at)",
+            "b",
+            "b.at, b.kg",
+        ),
+        ("when b: Bin() o: Out() then call f(v: o.v)", "b, o", "o.v"),
+        (
+            "after 1m when b: Bin() then put Out(id: b.id, v: b.kg)",
+            "b",
+            "b.kg",
+        ),
+        (
+            "after 1m when b: Bin() then call f(kg: b.kg) into Out(id: b.id)",
+            "b",
+            "b.kg",
+        ),
+        (&format!("after 1m {heaviest} log g.top"), "g", "g.top"),
     ] {
-        assert_eq!(parse(rule).unwrap().warnings().len(), warnings, "{rule}");
+        let error = parse(rule).unwrap_err().to_string();
+        for per in [format!("per {facts}"), format!("per {facts}, {fields}")] {
+            assert!(error.contains(&format!("`{per}`")), "{error}");
+            parse(&format!("{per} {rule}")).unwrap();
+        }
+    }
+    for rule in [
+        "when b: Bin(kg > 9) then call f(id: b.id)",
+        "when o: Out() then call f(id: o.id)",
+        "when b: Bin() then log b.kg",
+        "when b: Bin() then call f(kg: b.kg) into Out(id: b.id, v: answer.v)",
+        "after b.kg when b: Bin() then log b.id",
+        &format!("after 1m {heaviest} log g.at"),
+    ] {
+        parse(rule).unwrap();
+    }
+}
+
+#[test]
+fn a_field_in_per_must_exist_and_needs_its_fact() {
+    for (per, remedy) in [("b.kg", "write `per b, b.kg`"), ("b, b.gk", "it has kg")] {
+        let error = parse(&format!("per {per} when b: Bin() then log 1")).unwrap_err();
+        assert!(error.to_string().contains(remedy), "{error}");
     }
 }
 

@@ -111,6 +111,32 @@ impl Site {
     }
 }
 
+#[test]
+fn a_renamed_rule_repeats_no_call_whenever_the_process_dies() {
+    let text = |name: &str| {
+        format!(
+            r#"fact Order() at "main/orders.{{id}}" rule "{name}" when o: Order() then call f(id: o.id)"#
+        )
+    };
+    for pause_ms in [0, 1, 2, 3, 5, 8, 13, 200] {
+        let (mut site, [a]) = Site::new(["a"]);
+        site.rules(a, "desk", &text("r1"));
+        let orders = (0..30).map(|n| set(&format!("orders.o{n}.total"), n));
+        site.write(a, "main", orders, 2_000);
+        for name in ["r2", "charge"] {
+            let rename = || [Edit::set("rules".parse().unwrap(), text(name)).into()];
+            site.write(a, "desk", rename(), pause_ms);
+            site.0.crash(a, Loss::Process);
+            site.0.restart(a);
+            site.0.run_for(2_000);
+            site.write(a, "desk", rename(), 2_000);
+        }
+        site.write(a, "main", [set("orders.last.total", 1)], 2_000);
+        let records = ["fired", "fired.charge", "old"].map(|path| site.count(a, "desk", path));
+        assert_eq!((site.calls(), records), (31, [1, 31, 0]), "{pause_ms} ms");
+    }
+}
+
 const LEASE: &str = "fact Lease(end: timestamp) at \"main/leases.{id}\"\n";
 const OVER: &str =
     r#"fact Over(id) key id rule "over" when l: Lease(end < now) then emit Over(id: l.id)"#;

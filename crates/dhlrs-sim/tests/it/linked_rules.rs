@@ -127,7 +127,7 @@ impl Run {
                fact B(v: int) at "{b}/{}.{{k}}" fresh {FRESH_MS}ms
                fact Out(k, v) key k
                rule "join" when a: A(v >= {least}) {condition} then emit Out(k: a.k, v: {value})
-               rule "tell" when o: Out() then call tell(k: o.k, v: o.v)"#,
+               rule "tell" per o, o.v when o: Out() then call tell(k: o.k, v: o.v)"#,
             left.bag(),
             right.bag()
         );

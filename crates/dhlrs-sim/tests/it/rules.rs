@@ -27,7 +27,7 @@ rule "send"
 when o: Order(state == "new")
 then set o.state = "sent"
 
-rule "tell"
+rule "tell" per l, l.amount
 when l: Large()
 then call tell(order: l.order, amount: l.amount)
 "#
@@ -215,7 +215,7 @@ fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
 
 const GATES: &str = r#"
 fact Gate(opening: int) at "field/gates.{gate}"
-rule "open" when g: Gate(opening > 0) then call ring(opening: g.opening)
+rule "open" per g, g.opening when g: Gate(opening > 0) then call ring(opening: g.opening)
 "#;
 
 fn gates(text: &str) -> Ruling {

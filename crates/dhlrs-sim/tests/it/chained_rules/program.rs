@@ -85,7 +85,7 @@ impl Program {
             text += &format!(
                 r#"fact T{fact}(k, v) key k
                    rule "emit {fact}" {when} then emit T{fact}(k: a.k, v: a.v)
-                   rule "call {fact}" {when} then call {function}(t: {fact}, k: a.k, v: a.v)
+                   rule "call {fact}" per a, a.v {when} then call {function}(t: {fact}, k: a.k, v: a.v)
                 "#
             );
         }
