@@ -187,6 +187,8 @@ pub(crate) struct Ruled {
     call_times: BTreeMap<String, CallTimes>,
     /// The number of workers for each called function that the process does not define.
     workers: BTreeMap<String, usize>,
+    /// The number of functions whose calls were waiting without a worker, at the last input.
+    unserved_functions: usize,
     ages: Ages,
     /// `None`: no rule is stopped for lack of memory.
     shortage: Option<Shortage>,

@@ -133,6 +133,7 @@ impl Ruled {
     /// Starts the calls whose records are on disk. If a leader executes the reactions, the records must also be
     /// committed.
     pub(crate) fn begin_calls(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
+        self.warn_of_lacking_workers(out);
         if let Some(leading) = &mut self.leading {
             let mut confirmation = None;
             for call in self

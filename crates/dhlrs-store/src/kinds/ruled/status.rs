@@ -133,7 +133,7 @@ impl Ruled {
     /// Returns the reasons for the status `degraded`, other than rules whose reactions are suspended.
     fn degradations(&self, state: &State, now: Time, reasoner: &Reasoner) -> Vec<String> {
         let mut problems = self.problems.clone();
-        problems.extend(self.lacking_workers(reasoner));
+        problems.extend(self.lacking_workers());
         for (function, (calls, why)) in reasoner.failing() {
             problems.push(format!(
                 "function {function} fails, and {calls} of its calls will be retried: {why}"

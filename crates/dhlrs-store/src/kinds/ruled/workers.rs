@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::Text;
 use dhlrs_rules::{Reasoner, Rules};
 
 use crate::kinds::Setup;
 use crate::kinds::ruled::Ruled;
+use crate::port::{Output, Outputs};
 
 /// The workers of one function.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,17 +28,30 @@ impl Ruled {
     }
 
     /// Returns a problem for each function whose calls wait while it has no worker.
-    pub(super) fn lacking_workers(&self, reasoner: &Reasoner) -> Vec<String> {
-        let pending = reasoner.pending_calls();
-        let waiting =
-            pending.filter(|(function, _)| self.workers.get(function.as_str()) == Some(&0));
+    pub(super) fn lacking_workers(&self) -> Vec<String> {
         let problem = |(function, calls)| {
             format!(
                 "function {function} has no worker, and {calls} of its calls wait: start a worker, or define it with \
                  --function {function}=PROGRAM"
             )
         };
-        waiting.map(problem).collect()
+        self.unserved_calls().map(problem).collect()
+    }
+
+    /// Logs those problems when they begin, because the name of a function may be misspelt.
+    pub(super) fn warn_of_lacking_workers(&mut self, out: &mut Outputs) {
+        let count = self.unserved_calls().count();
+        if std::mem::replace(&mut self.unserved_functions, count) < count {
+            out.extend(self.lacking_workers().into_iter().map(Output::Warning));
+        }
+    }
+
+    fn unserved_calls(&self) -> impl Iterator<Item = (&Text, usize)> {
+        let pending = self
+            .reasoner
+            .iter()
+            .flat_map(|reasoner| reasoner.pending_calls());
+        pending.filter(|(function, _)| self.workers.get(function.as_str()) == Some(&0))
     }
 }
 
