@@ -15,6 +15,7 @@ import { revive } from "./values.js";
 import { View } from "./view.js";
 import { warnOfQueryNotes } from "./warnings.js";
 import { documentChangesOf, typedChangesOf } from "./watch.js";
+import { CallWorker } from "./work.js";
 import { formatStep, uploadOf, withOptions, writtenOf } from "./writes.js";
 
 /** @import { Edit } from "./edits.js" */
@@ -84,7 +85,7 @@ export class DocumentStore {
   #own;
 
   /**
-   * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser }} nodes
+   * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser, all?: Http[] }} nodes
    * @param {Pick<Streams, "events">} streams
    * @param {string} prefix The part of the URL that names another node, or an empty string.
    * @param {string} name Percent-encoded.
@@ -464,6 +465,23 @@ export class DocumentStore {
     const claim = new Claim(pathOf(path), ttlMs, (request) =>
       requests++ === 0 ? this.#send(url, { callers, ...request }, [{ path }]) : this.#nodes.json(url, { callers, ...request }));
     return claim.hold(await claim.take(wait ? (waitMs ?? Infinity) : 0, signal), work);
+  }
+
+  /**
+   * Passes each call that this rule store makes to the function `name` to `handler`. A return acknowledges the call, an exception
+   * retries it, and `GiveUp` abandons it. The worker waits out an outage, and fails if a node refuses it.
+   *
+   * @template [T=Record<string, any>] The type of the arguments. It is not checked at run time.
+   * @param {string} name
+   * @param {(call: T & { key: string }) => unknown} handler It must not block the event loop for long.
+   * @param {{ atOnce?: number, signal?: AbortSignal }} [options] `atOnce` limits the concurrent jobs, by default to 1. After `signal`
+   *   aborts, the worker finishes its jobs, and the promise resolves.
+   * @returns {Promise<void>}
+   */
+  async work(name, handler, { atOnce = 1, signal } = {}) {
+    const [{ all, parse, user }, store] = [this.#nodes, /^\/v2\/stores\/(.*)/.exec(this.#tree)?.[1]];
+    if (!all || !store) throw new TypeError("a worker must connect to the node that has the rule store");
+    await new CallWorker({ all, parse, user }, `/v2/rules/${store}/work/${encodeURIComponent(name)}`, handler, atOnce).run(signal);
   }
 
   /**

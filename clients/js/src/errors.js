@@ -16,3 +16,8 @@ export class DhlrsError extends Error {
     this.status = status ?? null;
   }
 }
+
+/** A handler of `work` throws it to abandon its call, which then goes to `failed`. */
+export class GiveUp extends Error {
+  name = "GiveUp";
+}

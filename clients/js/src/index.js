@@ -4,7 +4,7 @@ export { Connection, connect } from "./connection.js";
 export { DocumentStore } from "./document-store.js";
 export { formatDocument, parseDocument } from "./documents.js";
 export { Followed } from "./followed.js";
-export { DhlrsError } from "./errors.js";
+export { DhlrsError, GiveUp } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
 

@@ -55,6 +55,10 @@ export class Nodes {
     this.#batches = new Map(this.#all.map((http) => [http, new Batches(http, this.parse)]));
   }
 
+  get all() {
+    return [...this.#all];
+  }
+
   /** The node that gets the next request. */
   get present() {
     return this.#all[0];

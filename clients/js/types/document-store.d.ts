@@ -37,7 +37,7 @@
 /** One store. `Connection.store` returns it. */
 export class DocumentStore {
     /**
-     * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser }} nodes
+     * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser, all?: Http[] }} nodes
      * @param {Pick<Streams, "events">} streams
      * @param {string} prefix The part of the URL that names another node, or an empty string.
      * @param {string} name Percent-encoded.
@@ -45,6 +45,7 @@ export class DocumentStore {
      */
     constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & {
         user?: PresentUser;
+        all?: Http[];
     }, streams: Pick<Streams, "events">, prefix: string, name: string, order: Pick<WriteOrder, "inTurn" | "inSlot">);
     /**
      * The document at a path. `undefined`: it is missing.
@@ -272,6 +273,23 @@ export class DocumentStore {
         signal?: AbortSignal;
     }): Promise<T>;
     /**
+     * Passes each call that this rule store makes to the function `name` to `handler`. A return acknowledges the call, an exception
+     * retries it, and `GiveUp` abandons it. The worker waits out an outage, and fails if a node refuses it.
+     *
+     * @template [T=Record<string, any>] The type of the arguments. It is not checked at run time.
+     * @param {string} name
+     * @param {(call: T & { key: string }) => unknown} handler It must not block the event loop for long.
+     * @param {{ atOnce?: number, signal?: AbortSignal }} [options] `atOnce` limits the concurrent jobs, by default to 1. After `signal`
+     *   aborts, the worker finishes its jobs, and the promise resolves.
+     * @returns {Promise<void>}
+     */
+    work<T = Record<string, any>>(name: string, handler: (call: T & {
+        key: string;
+    }) => unknown, { atOnce, signal }?: {
+        atOnce?: number;
+        signal?: AbortSignal;
+    }): Promise<void>;
+    /**
      * Removes the records that match, unless they have `changed` meanwhile.
      *
      * @param {string} pattern
@@ -371,6 +389,7 @@ import type { Lock } from "./lock.js";
 import type { Request } from "./http.js";
 import type { Target } from "./order.js";
 import type { PresentUser } from "./present-user.js";
+import type { Http } from "./http.js";
 import type { Streams } from "./streams.js";
 import type { WriteOrder } from "./order.js";
 import type { Timestamp } from "./values.js";

@@ -19,3 +19,6 @@ export class DhlrsError extends Error {
     /** The HTTP status. `null`: the error is not an answer of the server. */
     status: number | null;
 }
+/** A handler of `work` throws it to abandon its call, which then goes to `failed`. */
+export class GiveUp extends Error {
+}

@@ -2,7 +2,6 @@
 /* eslint @typescript-eslint/no-explicit-any: off, no-unused-private-class-members: off */
 export { DocumentStore } from "./document-store.js";
 export { Followed } from "./followed.js";
-export { DhlrsError } from "./errors.js";
 export type Attachment = import("./document-store.js").Attachment;
 export type Lock = import("./lock.js").Lock;
 export type Note = import("./warnings.js").Note;
@@ -21,5 +20,6 @@ export type View<T = any> = import("./view.js").View<T>;
 export type Change = import("./watch.js").Change;
 export { Connection, connect } from "./connection.js";
 export { formatDocument, parseDocument } from "./documents.js";
+export { DhlrsError, GiveUp } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";

@@ -9,6 +9,7 @@ export class Nodes {
     user: import("./present-user.js").PresentUser | undefined;
     /** @type {(text: string) => any} */
     parse: (text: string) => any;
+    get all(): Http[];
     /** The node that gets the next request. */
     get present(): Http;
     /** @param {Http} failed */

@@ -8,7 +8,7 @@ It keeps no cache.
 
 from ._async_connection import AsyncConnection, AsyncDocumentStore, connect_async
 from ._connection import Connection, DocumentStore, connect
-from ._errors import Error
+from ._errors import Error, GiveUp
 from ._notes import Note
 from ._paths import Path, path_of
 from ._records import (
@@ -43,6 +43,7 @@ __all__ = [
     "Error",
     "Event",
     "Found",
+    "GiveUp",
     "Item",
     "Listing",
     "Lock",

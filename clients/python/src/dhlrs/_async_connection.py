@@ -20,6 +20,7 @@ from ._paths import Address, Path
 from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
+from ._work import Handler, Worker
 
 _calls = itertools.count()
 
@@ -49,6 +50,7 @@ class AsyncConnection:
         self._driver = PerLoop(lambda: AsyncDriver(nodes))
         self._streams = PerLoop(lambda: Streams(nodes))
         self._user = nodes.user
+        self._urls = nodes.urls
 
     def store(self, address: str) -> AsyncDocumentStore:
         return AsyncDocumentStore(self, Address(address))
@@ -117,6 +119,7 @@ class AsyncDocumentStore:
         self._address = address
         self._driver = connection._driver
         self._user = connection._user
+        self._urls = connection._urls
         self._streams = connection._streams
 
     get = _reading(_reads.get)
@@ -198,6 +201,13 @@ class AsyncDocumentStore:
                 # A worker that catches `Error` would outlive its cancellation.
                 with contextlib.suppress(Error) if is_cancelled else contextlib.nullcontext():
                     await driver.run_lingering(claim.release(lock), caller)
+
+    async def work(
+        self, function: str, handler: Handler, *, at_once: int = 1, stop: asyncio.Event | None = None
+    ) -> None:
+        """An `async` handler runs in the event loop, and must not block it. Others get threads."""
+        worker = Worker(self._address.work_url(function), handler, at_once, stop)
+        await worker.run(self._driver.get(), self._urls)
 
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any]:
         return _following.follow(self._streams, self._address, path, query)

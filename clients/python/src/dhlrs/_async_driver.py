@@ -100,9 +100,9 @@ class AsyncDriver:
     async def _request(self, request: Request, caller: Caller | None) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
         async with self._slots[request.lane]:
-            return await _drive(self._nodes.repeat(request), lambda one: self._attempt(one, caller))
+            return await _drive(self._nodes.repeat(request), lambda one: self.attempt(one, caller))
 
-    async def _attempt(self, request: Request, caller: Caller | None) -> Answer:
+    async def attempt(self, request: Request, caller: Caller | None) -> Answer:
         """If the node refuses a token of the function, it sends a new one of the same user."""
         if not (caller and self._user):
             return await self._batches.execute(request)

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from typing import Any, Concatenate, final
 
 from . import _following, _reads, _writes
+from ._async_driver import AsyncDriver
 from ._background import Background
 from ._bearer import Token
 from ._driver import Driver
@@ -18,6 +19,7 @@ from ._paths import Address, Path
 from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
+from ._work import Handler, Worker
 
 
 def connect(
@@ -44,6 +46,7 @@ class Connection:
     """Returned by `connect`. Threads can share it, and a forked process opens its own sockets."""
 
     def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
         self._driver = PerProcess(lambda: Driver(nodes))
         self._streams = streams = PerLoop(lambda: Streams(nodes))
         self._background = PerProcess(lambda: Background(streams))
@@ -168,6 +171,34 @@ class DocumentStore:
             if claim.is_own:
                 has_ended.set()
                 driver.run(claim.release(lock), caller)
+
+    def work(
+        self,
+        function: str,
+        handler: Handler,
+        *,
+        at_once: int = 1,
+        stop: threading.Event | None = None,
+    ) -> None:
+        """Passes each call that this rule store makes to `function` to `handler`, in a thread.
+
+        A call is a dict of `key` and the arguments. A return acknowledges it, an exception retries
+        it, and `GiveUp` abandons it. `work` waits out an outage, and raises if a node refuses it.
+        After `stop` is set, it finishes its jobs and returns.
+        """
+        worker = Worker(self._address.work_url(function), handler, at_once, stop)
+        nodes = self._connection._nodes
+
+        async def run() -> AsyncGenerator[None]:
+            driver = AsyncDriver(nodes)
+            try:
+                await worker.run(driver, nodes.urls)
+            finally:
+                await driver.aclose(finishes_writes=False)
+            yield
+
+        for _ in self._connection._iterate(run()):
+            pass
 
     def follow(self, path: Path = "", **query: Any) -> Generator[Any]:
         """Yields the whole document, `None` while it is missing, now and after each change.

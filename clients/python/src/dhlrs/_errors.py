@@ -26,3 +26,7 @@ class Error(Exception):
     def __str__(self) -> str:
         hint = f" (hint: {self.hint})" if self.hint else ""
         return f"{self.kind}: {self.message}{hint}"
+
+
+class GiveUp(Exception):
+    """A handler of `work` raises it to abandon its call, which then goes to `failed`."""

@@ -41,24 +41,24 @@ class Nodes:
         tls: ssl.SSLContext | None,
     ) -> None:
         given = [urls] if isinstance(urls, str) else urls
-        self._urls = list(dict.fromkeys(url.rstrip("/") for url in given))
-        if not self._urls or retry_s > _RETRY_S_MAX:
+        self.urls = list(dict.fromkeys(url.rstrip("/") for url in given))
+        if not self.urls or retry_s > _RETRY_S_MAX:
             raise ValueError(f"`connect` needs a URL, and a `retry_s` of at most {_RETRY_S_MAX}")
-        self.settings = settings(self._urls, token, timeout_s, tls)
+        self.settings = settings(self.urls, token, timeout_s, tls)
         self.user = PresentUser(token) if callable(token) else None
         """`None`: the token is fixed."""
-        self.present = self._urls[0]
-        self._leaders = Leaders(self._urls)
+        self.present = self.urls[0]
+        self._leaders = Leaders(self.urls)
         self._keys = PerProcess(Keys)
         self._retry_s = retry_s
         self._attempt_s = min(timeout_s, _ATTEMPT_S)
-        self._probes = len(self._urls) > 1 and timeout_s > _ATTEMPT_S
+        self._probes = len(self.urls) > 1 and timeout_s > _ATTEMPT_S
         self._answered_s = 0.0
         """The wall time of the last answer that needed no repetition."""
 
     def leave(self, failed: str) -> None:
         if failed == self.present:
-            self.present = self._urls[(self._urls.index(failed) + 1) % len(self._urls)]
+            self.present = self.urls[(self.urls.index(failed) + 1) % len(self.urls)]
 
     def repeat(self, request: Request) -> Plan[Answer]:
         """Retries a request while its error is temporary."""

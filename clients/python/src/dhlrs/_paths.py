@@ -103,6 +103,11 @@ class Address:
     def transactions_url(self) -> str:
         return f"{self._node}/transactions/{self._store}"
 
+    def work_url(self, function: str) -> str:
+        if self._node != "/v2":
+            raise ValueError("a worker must connect to the node that has the rule store")
+        return f"/v2/rules/{self._store}/work/{_segment(function)}"
+
 
 def _segment(text: str) -> str:
     if _PLAIN.fullmatch(text):

@@ -75,6 +75,7 @@ const FILES: &[(&str, &str)] = files![
     "view.js",
     "warnings.js",
     "watch.js",
+    "work.js",
     "writes.js",
 ];
 
