@@ -35,12 +35,16 @@ then emit Large(order: o.order)
 rule "notify"
 when l: Large()
 then call notify(order: l.order)
+
+rule "pack" per l
+when l: Large()
+then call pack(order: l.order)
 """
 RESOLVER = {"$res": {"name": "env", "cache_time": 1.5, "read_only": True, "kw": {}}}
 FILES = {
     "orders.rules": RULES,
     "root.key": "11" * 32,
-    "tokens": f"{TOKEN} write nodes\n{SCOPED_TOKEN} read main/orders\n",
+    "tokens": f"{TOKEN} write nodes\n{TOKEN} work alarms\n{SCOPED_TOKEN} read main/orders\n",
     "lazy.json": json.dumps({"$bag": [["a", None, {}, RESOLVER]], "attrs": {}}),
 }
 SCALARS = [{"$dec": "1.50"}, {"$dt": "2026-01-31T12:00:00Z"}, {"$b64": "AA=="}, {"$f": "inf"}]
@@ -157,6 +161,7 @@ def main() -> None:
             node.run("wait", f"//{store}/{bag}.o1")
             read(call, f"{node.url}/v2/stores/{store}", bag)
         use_special_features(call, node)
+        work(call, f"{node.url}/v2/rules/alarms/work/pack")
         fail(call, node.url)
         monitor(call, node, van, member, signer, start("--require-auth --access keys"))
         check_coverage(call)
@@ -308,6 +313,16 @@ def use_special_features(call: Caller, node: Node) -> None:
     for path in ("/", "/page/main.js", "/page/style.css", "/app/", "/app/index.html"):
         call("GET", node.url + path)
     call("GET", f"{node.url}/app/images", status=307)
+
+
+def work(call: Caller, url: str) -> None:
+    poll = {"worker": "w1", "at_once": 1, "running": []}
+    while not (attempts := call("POST", url, poll)["attempts"]):
+        pass
+    for outcome, is_accepted in ({"done": None}, True), ({"retry": "late"}, False):
+        assert call("POST", f"{url}/{attempts[0]['id']}", outcome) == {"accepted": is_accepted}
+    call("POST", url, {**poll, "at_once": 257}, 400)
+    call("POST", url, poll, 403, Authorization=f"Bearer {SCOPED_TOKEN}")
 
 
 def fail(call: Caller, origin: str) -> None:

@@ -55,7 +55,7 @@ def before_call(_context, case, _arguments):
     if dice.random() < 0.9:
         machine = dice.choice(list(STORES)) if "machine" in names else "base"
         real = {"machine": machine, "process": "main", "store": dice.choice(STORES[machine])}
-        if case.path.endswith("/evaluate"):
+        if "/rules/" in case.path:
             real.update(machine="base", store="alarms")
         names.update({name: own for name, own in real.items() if name in names})
     if "path" in names and dice.random() < 0.7:
@@ -91,6 +91,11 @@ def _mend_body(case, dice):
         case.body = [{"url": url}, {"method": "PUT", "url": url, "body": dice.choice(BODIES)}]
     elif case.path.endswith("/evaluate"):
         case.body, case.query = {}, {}
+    elif case.path.endswith("/{function}"):
+        # Other polls wait for calls.
+        case.body = {"worker": "w1", "at_once": 0, "running": []}
+    elif case.path.endswith("/{attempt}"):
+        case.body = {"done": dice.choice(BODIES)}
     elif dice.random() < 0.6:
         # Few drawn steps fit their paths. This one fits whatever the store holds.
         case.body = [{"op": "set", "path": "count", "value": 1}]

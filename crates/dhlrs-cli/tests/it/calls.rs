@@ -64,7 +64,11 @@ fn a_success_is_final_whatever_its_body_is() {
         format!("HTTP/1.1 202 X\r\nContent-Length: {length}\r\n\r\n{body}")
     });
     let world = World::new();
-    let node = house(&world, &hook.url, &[]);
+    let node = house(
+        &world,
+        &hook.url,
+        &["--function-options", "ring:timeout=5s"],
+    );
     turn(&world, &node, "large", "1");
     turn(&world, &node, "slow", "1");
     until_fired(&world, &node, 2);
@@ -184,13 +188,13 @@ fn a_node_without_the_function_says_so_and_keeps_the_calls() {
     let world = World::new();
     house(&world, &hook.url, &[]).terminate();
     let node = world.serve(&["--data", "d"]);
+    turn(&world, &node, "shed", "1");
+    turn(&world, &node, "shed", "0");
     let shown = status(&world, &node);
     assert_eq!(shown.code, 1, "{shown:?}");
     assert!(shown.out.contains("--function ring="), "{shown:?}");
-    turn(&world, &node, "shed", "1");
-    turn(&world, &node, "shed", "0");
     let log = node.terminate().err;
-    assert!(log.contains("its rules call ring"), "{log}");
+    assert!(log.contains("function ring has no worker"), "{log}");
     let _node = house(&world, &hook.url, &[]);
     until("the call", || hook.paths_of("shed").len() == 1);
 }

@@ -59,7 +59,7 @@ fn metric(world: &World, address: &str, name: &str) -> Option<f64> {
 }
 
 #[test]
-fn a_slow_service_counts_with_a_longer_timeout() {
+fn a_slow_service_is_called_once() {
     if skip_without(&["curl"]) {
         return;
     }
@@ -71,7 +71,7 @@ fn a_slow_service_counts_with_a_longer_timeout() {
     let mut node = with_job(
         &world,
         &format!(
-            "--function|f={}|--function-options|f:timeout=2m|--http|127.0.0.1:0",
+            "--function|f={}|--function-options|f:kill-group|--http|127.0.0.1:0",
             hook.url
         ),
     );
@@ -111,7 +111,7 @@ fn the_timeout_ends_the_process_group_and_the_last_try() {
     world.file("f.sh", "sleep 600 &\necho $! >> children\nwait");
     let node = with_job(
         &world,
-        "--function|f=sh|--function-arg|f:f.sh|--function-options|f:timeout=3s,tries=2,kill-group",
+        "--function|f=sh|--function-arg|f:f.sh|--function-options|f:timeout=3s,tries=2",
     );
     until("the call is given up", || {
         node.dhlrs(&world, &["get", "//r/failed.run.#0"])

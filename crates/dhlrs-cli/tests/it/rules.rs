@@ -127,8 +127,6 @@ fn mistakes_in_rules_have_a_place_and_a_remedy() {
     assert!(err.contains("bad.rules:6:14"), "{err}");
     let err = refused(&["alarms=rules:wells.rules", "--function", "sms=./sms.sh"]);
     assert!(err.contains("add --store field"), "{err}");
-    let err = refused(&["alarms=rules:wells.rules", "--store", "field"]);
-    assert!(err.contains("--function sms="), "{err}");
     let err = refused(&["alarms=rules:none.rules"]);
     assert!(err.contains("none.rules"), "{err}");
 }

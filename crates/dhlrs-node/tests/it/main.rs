@@ -48,3 +48,4 @@ mod topics;
 mod typed;
 mod warnings;
 mod watches;
+mod workers;

@@ -183,8 +183,6 @@ async fn a_node_does_not_start_with_rules_that_cannot_run() {
     assert!(unknown.contains("the store yard"), "{unknown}");
     let circle = refused(StoreOptions::rules("alarms", "fact A(x) at \"alarms/a.*\"")).await;
     assert!(circle.contains("alarms reads alarms"), "{circle}");
-    let function = refused(StoreOptions::rules("alarms", WELLS)).await;
-    assert!(function.contains("--function sms="), "{function}");
 }
 
 const LARGE: &str = r#"

@@ -5,6 +5,7 @@
 mod history;
 mod links;
 mod unlisted;
+mod workers;
 
 use std::io::Cursor;
 use std::time::Duration;
