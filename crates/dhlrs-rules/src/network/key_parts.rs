@@ -15,7 +15,7 @@ use crate::{
     expression::{Expression, Field, Scope},
     label::{encode, encode_text, label},
     rules::{Actions, Holds, Rule, Test},
-    value::row_order,
+    value::{flat, row_order},
 };
 
 /// The facts and values that distinguish one match of a rule from others.
@@ -33,6 +33,8 @@ pub(crate) struct KeyParts {
     pub(crate) per_fields: Vec<Field>,
     /// The fields that the reaction uses. They are part of the key of a rule without `per`.
     pub(crate) values: Vec<Field>,
+    /// Whether the rule has `into`, so that a changed object needs a new answer.
+    pub(crate) has_answer: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -100,7 +102,10 @@ impl KeyParts {
             encode_text("per", bytes);
         }
         for field in values {
-            encode(tuple.field(*field), bytes);
+            // Without `per`, an object counts as null, so that a key does not depend on whether some call passes the field.
+            let value = tuple.field(*field);
+            let flat = flat(value).filter(|_| per.is_none() && !self.has_answer);
+            encode(flat.as_ref().unwrap_or(value), bytes);
         }
         Key::of(bytes)
     }
@@ -211,5 +216,9 @@ pub(super) fn key_parts(
         per: rule.per.clone(),
         per_fields: fields_of(rule.per_fields.iter().collect()),
         values: fields_of(actions.values()),
+        has_answer: actions
+            .call
+            .as_ref()
+            .is_some_and(|call| call.into.is_some()),
     }
 }
