@@ -261,7 +261,7 @@ impl Ruled {
         } = self.gaps(&tree);
         self.resumes = false;
         let beginners = self.beginners(&tree, &rules);
-        let ends_beginning = beginners.is_some() && self.absent.is_empty();
+        let is_new_text = beginners.is_some();
         let step = self.first_step(cx, now, rules, skips, beginners)?;
         warnings.extend(self.edited_rule_warnings(&step));
         let logs = step.logs.iter().map(ToString::to_string).collect();
@@ -291,8 +291,8 @@ impl Ruled {
         let mut edits = [missed, difference.edits()].concat();
         self.own.put_state_first(&mut edits);
         edits.extend(names);
-        if ends_beginning {
-            edits.extend(self.end_beginning());
+        if self.reacts() && self.absent.is_empty() {
+            edits.extend(self.end_beginning().filter(|_| is_new_text));
         }
         Some(Concluded {
             has_read: true,

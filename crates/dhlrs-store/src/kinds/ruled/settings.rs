@@ -84,7 +84,8 @@ impl Ruled {
         if !self.reacts() || last == Some(&self.text_mark()) {
             return None;
         }
-        // A new store may get its leader, its mirrors or the conclusions of other rules after the first writes, whose matches are not old.
+        // A new store may get its leader, its mirrors or the conclusions of other rules after the first writes,
+        // whose matches are not old.
         let node_begins = match mark {
             _ if self.leading.is_some() => last.is_none() && mark != Some(NEW),
             Some(NEW) => {
