@@ -27,6 +27,7 @@ use crate::{
     FunctionOptions, HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
     expression::Expression,
     network::{KeyParts, NodeId, Slot, View},
+    rules::Drops,
 };
 pub use choice::CALLS_MAX;
 pub(crate) use choice::{Chosen, Next};
@@ -160,7 +161,7 @@ pub(crate) struct Manner {
     /// or an alarm would stay open for ever.
     pub(crate) is_never_skipped: bool,
     pub(crate) again: bool,
-    pub(crate) drops: crate::rules::Drops,
+    pub(crate) drops: Drops,
     pub(crate) target: Target,
     /// Whether the store persists the rule's reaction state.
     pub(crate) has_records: bool,

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     CONDITIONS_MAX, FieldKind, MistakeKind,
     expression::Expression,
-    rules::{Condition, Holds, MatchedFact, Reducer, Rule, Select, Take, Test, Then},
+    rules::{Condition, Drops, Holds, MatchedFact, Reducer, Rule, Select, Take, Test, Then},
     syntax::{ConditionKind, ConditionTree, Delay, Node, PatternTree, RuleTree, TakeTree, Word},
 };
 
@@ -35,7 +35,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         after_ns: 0,
         after: None,
         again: tree.again.is_some(),
-        drops: crate::rules::Drops::Harmless,
+        drops: Drops::Harmless,
         places: Vec::new(),
         conditions: Vec::new(),
         then: Then::Emit(Vec::new()),
