@@ -519,7 +519,7 @@ fn tell_trial(shown: &Bag, skips: bool, text: &mut String) {
     if let Some(Value::Int(count @ 1..)) = shown.get("repeated.count").filter(|_| !skips) {
         let _ = writeln!(
             text,
-            "{} will repeat; --skip prevents that",
+            "{} can repeat; --skip prevents that",
             counted(count.unsigned_abs(), "reaction")
         );
         for reaction in items("repeated.first") {

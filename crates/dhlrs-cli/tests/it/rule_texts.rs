@@ -45,7 +45,7 @@ fn a_load_lists_the_rules_that_differ_and_the_reactions_that_repeat() {
             .take_while(|line| !line.contains("conclusions"));
         lines.collect::<Vec<_>>().join("\n")
     };
-    let repeats = "1 reaction will repeat; --skip prevents that\n    rule";
+    let repeats = "1 reaction can repeat; --skip prevents that\n    rule";
     assert_eq!(tried(&COLD.replace(" when", " # why\n  when")), "");
     assert_eq!(tried(&COLD.replace("> 8", "> 6")), "rule warm changes");
     assert_eq!(

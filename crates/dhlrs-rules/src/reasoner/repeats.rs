@@ -1,4 +1,4 @@
-//! Finds the reactions that a new rule set would execute again. A rule loses its records if one of its types is
+//! Finds the reactions that a new rule set has no record of. A rule loses its records if one of its types is
 //! renamed, or if both its name and its actions change.
 
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::Text;
 
-use super::{Rule, Rules, Then};
+use super::{Holds, MatchedFact, Rule, Rules, Then};
 use crate::{TEXT_BYTES_MAX, label::encode_text, tokens::tokens};
 
 /// The maximum number of former names that are kept for rules with equal actions.
@@ -51,14 +51,21 @@ impl Rules {
         lines
     }
 
-    /// Returns the rules that `old` lacks, and that are not one of its rules under another name.
+    /// Returns the rules that cannot tell whether their matches have reacted under `old`: the new rules, except
+    /// renamed ones, and the rules that have matched a type whose name is gone.
     #[doc(hidden)]
     pub fn added_since(&self, old: &Self) -> Vec<&Text> {
         let body = |rules: &Self, rule: &Rule| rules.hash(rule.at, rule.end, 1);
-        let (names, known) = (
-            BTreeSet::from_iter(self.names()),
-            BTreeSet::from_iter(old.names()),
-        );
+        let is_lost = |place: &MatchedFact| match place.holds {
+            Holds::Fact(fact) => self.fact_type(&old.types[fact].name).is_none(),
+            _ => false,
+        };
+        let known = old
+            .rules
+            .iter()
+            .filter(|rule| !rule.places.iter().any(is_lost));
+        let known = BTreeSet::from_iter(known.map(|rule| rule.name.as_str()));
+        let names = BTreeSet::from_iter(self.names());
         let gone = old
             .rules
             .iter()

@@ -134,6 +134,18 @@ fn a_renamed_rule_repeats_no_call_whenever_the_process_dies() {
         site.write(a, "main", [set("orders.last.total", 1)], 2_000);
         let records = ["fired", "fired.charge", "old"].map(|path| site.count(a, "desk", path));
         assert_eq!((site.calls(), records), (31, [1, 31, 0]), "{pause_ms} ms");
+
+        let retyped = text("charge").replace("Order", "Sale");
+        site.write(
+            a,
+            "desk",
+            [Edit::set("rules".parse().unwrap(), retyped).into()],
+            2_000,
+        );
+        assert_eq!(
+            (site.calls(), site.count(a, "desk", "old.charge")),
+            (31, 31)
+        );
     }
 }
 

@@ -174,8 +174,6 @@ pub(crate) struct Ruled {
     file_problem: Option<String>,
     /// Why a forwarded rule text was refused. `None`: none was, or another text has been accepted since.
     refused_text: Option<String>,
-    /// The rules that a changed file has added or changed, until they have been evaluated.
-    edited_rules: Vec<String>,
     /// Warnings about constructs in the rule text that are valid, but probably wrong.
     warnings: Vec<String>,
     inbox: VecDeque<Happened>,

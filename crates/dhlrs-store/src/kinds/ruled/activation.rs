@@ -1,12 +1,12 @@
 //! Activates rule sets: at start-up, when a new one is written, and when the rules restart.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step};
+use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, Rules, Step};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::Concluded;
@@ -125,12 +125,7 @@ impl Ruled {
         concluded
             .warnings
             .extend(own_facts::field_warnings(&old, &new, tree));
-        let [added, changed, gone] = old.differences(&new);
-        self.edited_rules = added
-            .into_iter()
-            .chain(changed)
-            .map(ToOwned::to_owned)
-            .collect();
+        let [_, _, gone] = old.differences(&new);
         if !gone.is_empty() {
             let gone = gone.join(", ");
             concluded
@@ -263,7 +258,6 @@ impl Ruled {
         let beginners = self.beginners(&tree, &rules);
         let is_new_text = beginners.is_some();
         let step = self.first_step(cx, now, rules, skips, beginners)?;
-        warnings.extend(self.edited_rule_warnings(&step));
         let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;
         // Only the first rule set needs the list of all conclusions. For later rule sets, the evaluation step reports
@@ -421,27 +415,6 @@ impl Ruled {
         };
         reasoner.set_uncertain(self.analysis.reactions_of(doubted));
         Some(reasoner)
-    }
-
-    /// Warns of each rule of a changed file that finds matches at once.
-    fn edited_rule_warnings(&mut self, first: &Step) -> Vec<String> {
-        let edited = std::mem::take(&mut self.edited_rules);
-        if edited.is_empty() {
-            return Vec::new();
-        }
-        let mut reacting = BTreeMap::<&str, usize>::new();
-        for record in &first.records {
-            if let Some(RecordState::Pending { .. }) = record.state {
-                *reacting.entry(record.rule.as_str()).or_default() += 1;
-            }
-        }
-        let warning = |rule: &String| {
-            let matches = reacting.get(rule.as_str())?;
-            Some(format!(
-                "the changed file makes the rule {rule} react to existing matches ({matches}), even if they have reacted under another name; to prevent this, change rules with `dhlrs rules load --skip` first"
-            ))
-        };
-        edited.iter().filter_map(warning).collect()
     }
 
     /// Returns the warnings about facts that are not in the log yet.
