@@ -314,8 +314,7 @@ fn rules_react_again_when_their_source_no_longer_reads_a_mirror() {
             r#"fact In(n) at "{store}/in.{{k}}" fact Out(k) key k rule "r" when i: In() then emit Out(k: i.k)"#
         )
     };
-    let calling =
-        r#"fact Out(k) at "first/Out.*" fresh 30s rule "r" per o when o: Out() then call tell(k: o.k)"#;
+    let calling = r#"fact Out(k) at "first/Out.*" fresh 30s rule "r" per o when o: Out() then call tell(k: o.k)"#;
     pair.cluster.add_store(pair.edge, "own", |_| {});
     for (store, text) in [("first", copying("orders")), ("second", calling.to_owned())] {
         let ruling = Ruling {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::Edit;
+use dhlrs_clock::Time;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
 use dhlrs_store::Ruling;
 
@@ -40,7 +41,6 @@ fn site(seed: u64, text: &str) -> (Cluster, NodeIndex) {
         ..Ruling::default()
     };
     cluster.add_rules(node, "r", ruling, |config| config.logged = true);
-    cluster.write(node, "a/p/main", vec![set("till.total", 0)], 5_000);
     cluster.run_for(1_000);
     (cluster, node)
 }
@@ -88,6 +88,8 @@ fn rename(cluster: &mut Cluster, node: NodeIndex, round: u32) {
 
 /// Writes bursts of readings, with faults and renames. Returns those that the source has kept.
 fn feed(cluster: &mut Cluster, node: NodeIndex) -> Vec<Reading> {
+    cluster.write(node, "a/p/main", vec![set("till.total", 0)], 5_000);
+    cluster.run_for(100);
     let mut readings: Vec<Reading> = Vec::new();
     for round in 0..12 {
         for _ in 0..cluster.dice().between(1, 30) {
@@ -210,6 +212,41 @@ fn law_any_bursts_crashes_and_full_disks_give_the_result_of_a_plain_loop() {
 }
 
 #[test]
+fn chained_rules_count_each_reading_despite_full_disks() {
+    const COPY: &str = r#"fact Probe(n) at "main/probes.{id}" fact Copy(id, n) key id
+        rule "copy" when p: Probe() then emit Copy(id: p.id, n: p.n)"#;
+    const COUNT: &str = r#"fact Copy(n) at "r/Copy.{id}" fact Count(id, n, last) key id
+        rule "first" when p: Copy() not Count(id == p.id) then put Count(id: p.id, n: 1, last: p.n)
+        rule "next" when p: Copy() c: Count(last != p.n) then set c.n = c.n + 1 set c.last = p.n"#;
+    for seed in 0..6 {
+        let (mut cluster, node) = site(seed, COPY);
+        let ruling = Ruling {
+            text: Some(COUNT.to_owned()),
+            ..Ruling::default()
+        };
+        cluster.add_rules(node, "counts", ruling, |config| config.logged = true);
+        cluster.crash(node, Loss::Process);
+        cluster.restart(node);
+        cluster.run_for(1_000);
+        let revision = |cluster: &Cluster| cluster.published(node, "main").unwrap().revision();
+        let first = revision(&cluster);
+        for n in 1..=200 {
+            cluster.write(node, "a/p/main", vec![set("probes.p.n", n)], 60_000);
+            let disk = cluster.disk(node).unwrap();
+            disk.set_capacity_bytes((n % 40 > 30).then_some(0));
+            let ms = cluster.dice().roll(12);
+            cluster.run_for(ms);
+        }
+        cluster.run_for(60_000);
+        let count = shown(&cluster, node, "counts", "Count.p.n");
+        // The source refuses the readings that arrive while it is fenced.
+        let stored = (revision(&cluster) - first) as i64;
+        assert!((100..200).contains(&stored), "seed {seed}: {stored}");
+        assert_eq!(count, Some(stored), "seed {seed}");
+    }
+}
+
+#[test]
 fn a_write_that_a_burst_loses_is_a_problem_also_after_a_restart() {
     const ALARM: &str = r#"fact Probe(t) at "main/probes.{id}" fact Alarm(on) at "main/alarms.{id}"
         rule "alarm" when p: Probe(t > 80) then put Alarm(id: p.id, on: 1)"#;
@@ -222,7 +259,9 @@ fn a_write_that_a_burst_loses_is_a_problem_also_after_a_restart() {
     cluster.restart(node);
     cluster.run_for(500);
     assert_eq!(shown(&cluster, node, "main", "alarms.p.on"), None);
-    let problems = format!("{:?}", cluster.status(node, "r").unwrap());
+    let engine = cluster.engine_mut(node).unwrap();
+    let problems = engine.problems_of(Time::default(), &"r".parse().unwrap());
+    let problems = format!("{problems:?}");
     assert!(problems.contains("a write of rule alarm"), "{problems}");
 }
 
