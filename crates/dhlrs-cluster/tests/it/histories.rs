@@ -223,15 +223,20 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
         let mut lab = Lab::with(|config| config.checkpoint_bytes_min(8_000)).await;
         lab.disks.values().for_each(MemoryVfs::keep_history);
         let mut witness = Witness::new(seed);
-        for round in 0..12 {
+        for round in 0..4 {
             let away = lab.by_role()[round % 2];
+            let is_long = round == 3;
             lab.crash(away, Survival::SyncedOnly).await;
             wait_ms(5_000).await;
-            // From the fourth round on, the member falls far behind. Whether it then needs a snapshot depends on the time of
-            // the leader's last checkpoint, so the rounds go on until it does.
-            for _ in 0..if round >= 3 { 150 } else { 8 } {
-                let at = (away + 1 + witness.random.below(2)) % 3;
-                witness.write(&lab[at].store()).await;
+            for number in 0..if is_long { 150 } else { 8 } {
+                let store = lab[(away + 1 + witness.random.below(2)) % 3].store();
+                witness.write(&store).await;
+                // The member needs a snapshot after two checkpoints, and one is due when the log outgrows the last.
+                if is_long && number % 15 == 0 {
+                    let filler = format!("{number:05}").repeat(20_000);
+                    store.set("filler", filler).await.unwrap();
+                    wait_ms(200).await;
+                }
             }
             lab.start(away).await;
             lab.ready().await;
@@ -243,14 +248,8 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
                 let missing = witness.check(&lab[at].store()).await;
                 assert_eq!(missing, 0, "seed {seed}, round {round}, member {at}");
             }
-            if spans(&lab.disks[&away]) > 0 {
-                break;
-            }
+            assert!(!is_long || spans(&lab.disks[&away]) > 0, "seed {seed}");
         }
-        assert!(
-            lab.disks.values().any(|disk| spans(disk) > 0),
-            "seed {seed}"
-        );
     }
 }
 
