@@ -264,8 +264,9 @@ impl Importer<'_> {
         match (value, stored) {
             _ if is_table || stored == Some(value) => value.clone(),
             (Value::List(list), Some(Value::List(stored))) => {
-                let items = Vec::from_iter(list.items().iter().map(Document::of_value));
-                flat_list(&items, stored.items(), false).unwrap_or_else(|| value.clone())
+                let items = Vec::from_iter(list.items().iter().map(Some));
+                let stored = Vec::from_iter(stored.items().iter().map(Some));
+                flat_list(&items, &stored, false).unwrap_or_else(|| value.clone())
             }
             _ => with_stored_type(value, stored, false),
         }
@@ -296,6 +297,11 @@ impl Importer<'_> {
         replaces: bool,
     ) -> Result<(), PlanError> {
         row.value = None;
+        let typed = old.and_then(|old| self.with_item_types(new, old));
+        let new = FileNode {
+            below: typed.as_deref().unwrap_or(new.below),
+            ..new
+        };
         let was_list = old.is_some_and(is_list);
         let keyed_list = old.filter(|old| was_list && self.has_records_of(new, *old));
         if let Some(stored) = old.filter(|_| keyed_list.is_none()) {

@@ -1,14 +1,15 @@
 //! Keeps the type of a stored value, if its writer has no way to state that type.
 
+use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 use dhlrs_bag::document::Document;
 use dhlrs_bag::formats::{bytes_of_base64, number_from_json, value_to_json};
-use dhlrs_bag::{Bag, List, VALUE_BYTES_MAX, Value};
+use dhlrs_bag::{Bag, BagNode, List, VALUE_BYTES_MAX, Value};
 use dhlrs_path::Path;
 
 use crate::error::{PlanError, invalid};
-use crate::item_matcher::sources;
+use crate::item_matcher;
 
 /// Converts a value to the type of the stored one, if it is a spelling of that type. JavaScript writes 21.0 as 21, and
 /// plain JSON and Rust strings hold decimals, times and bytes as text.
@@ -113,26 +114,90 @@ fn as_decimal(number: &str, stored: &Value) -> Option<Value> {
 }
 
 /// Converts a list of scalars to one value. `None`: it has other items, or is too large.
-///
-/// If all stored items have one type, each item takes that type. Otherwise only an unchanged item keeps its type.
-pub(crate) fn flat_list(items: &[Document], stored: &[Value], is_typed: bool) -> Option<Value> {
-    let values = items.iter().map(|item| match item {
+pub(crate) fn flat_list(items: &[Item<'_>], stored: &[Item<'_>], is_typed: bool) -> Option<Value> {
+    let values = typed_items(items, stored, is_typed);
+    let list = Value::List(List::new(values.into_iter().collect::<Option<_>>()?).ok()?);
+    (list.encoded_bytes() <= VALUE_BYTES_MAX).then_some(list)
+}
+
+/// The value of a list item. `None`: the item is an object or a list.
+pub(crate) type Item<'a> = Option<&'a Value>;
+
+pub(crate) const fn item_of(document: &Document) -> Item<'_> {
+    match document {
         Document::Scalar(value) => Some(value),
         _ => None,
-    });
-    let values: Vec<_> = values.collect::<Option<_>>()?;
-    let is_uniform = stored
-        .windows(2)
-        .all(|pair| discriminant(&pair[0]) == discriminant(&pair[1]));
-    let origins = if is_uniform {
-        vec![Some(0); items.len()]
-    } else {
-        let old = Vec::from_iter(stored.iter().map(Document::of_value));
-        sources(&Vec::from_iter(&old), items)
+    }
+}
+
+pub(crate) fn stored_item(node: BagNode<'_>) -> Item<'_> {
+    node.stored_value()
+        .filter(|value| value.as_list().is_none())
+}
+
+/// Gives the scalars of a list the types of the stored items, whether those are one value or a bag.
+///
+/// If all stored items have one type, each item takes that type. Otherwise an unchanged item keeps its type, and a string
+/// takes the type of the item that it replaces.
+pub(crate) fn typed_items(
+    items: &[Item<'_>],
+    stored: &[Item<'_>],
+    is_typed: bool,
+) -> Vec<Option<Value>> {
+    let has_spellings = |value: &&Value| {
+        matches!(
+            value,
+            Value::Float(_) | Value::Decimal(_) | Value::Timestamp(_) | Value::Bytes(_)
+        )
     };
-    let values = values.into_iter().zip(origins).map(|(value, origin)| {
-        with_stored_type(value, origin.and_then(|at| stored.get(at)), is_typed)
-    });
-    let list = Value::List(List::new(values.collect()).ok()?);
-    (list.encoded_bytes() <= VALUE_BYTES_MAX).then_some(list)
+    if !stored.iter().flatten().any(has_spellings) {
+        return items.iter().map(|item| item.cloned()).collect();
+    }
+    let type_of = |item: &Item<'_>| item.map(discriminant);
+    if stored.iter().all(|own| type_of(own) == type_of(&stored[0])) {
+        return with_common_type(items, stored, is_typed);
+    }
+    let [old, new] = [stored, items].map(|list| Vec::from_iter(list.iter().copied().map(outline)));
+    let pairing = item_matcher::pair(&Vec::from_iter(&old), &new);
+    let replaced = BTreeMap::from_iter(pairing.in_place.into_iter().map(|(from, to)| (to, from)));
+    let typed = |(to, item): (usize, &Item<'_>)| {
+        Some(match (pairing.sources[to], replaced.get(&to)) {
+            (Some(from), _) => with_stored_type((*item)?, stored[from], is_typed),
+            // A number at the position of another item says too little about its type.
+            (None, from) => with_stored_type((*item)?, from.and_then(|from| stored[*from]), true),
+        })
+    };
+    items.iter().enumerate().map(typed).collect()
+}
+
+/// Like [`typed_items`], for at least one stored item, all of one type.
+fn with_common_type(items: &[Item<'_>], stored: &[Item<'_>], is_typed: bool) -> Vec<Option<Value>> {
+    let by_text = stored
+        .iter()
+        .flatten()
+        .filter_map(|value| Some((exact_text(value)?, *value)));
+    let by_text = BTreeMap::from_iter(by_text);
+    let typed = |(index, item): (usize, &Item<'_>)| {
+        let value = (*item)?;
+        let spelled = value.as_text().and_then(|text| by_text.get(text).copied());
+        let origin = spelled.or(stored[index.min(stored.len() - 1)]);
+        Some(with_stored_type(value, origin, is_typed))
+    };
+    items.iter().enumerate().map(typed).collect()
+}
+
+/// Returns the text of a value whose type is recognised only in that very text.
+fn exact_text(value: &Value) -> Option<String> {
+    match value {
+        Value::Float(number) if number.is_finite() => None,
+        Value::Float(_) | Value::Bytes(_) => Some(value.to_string()),
+        _ => None,
+    }
+}
+
+/// Returns an item as plain JSON shows it, without the content of an object or a list.
+fn outline(item: Item<'_>) -> Document {
+    item.map_or(Document::NULL, |value| {
+        Document::Scalar(exact_text(value).map_or_else(|| value.clone(), Value::from))
+    })
 }

@@ -214,7 +214,11 @@ impl Law {
     async fn execute(&mut self, interface: Interface, call: &Call, change: &Change) -> Result {
         self.interfaces.call(interface, call).await?;
         let is_direct = call.base.is_null() && call.op != "patch";
-        self.model.apply(change, is_direct);
+        let change = match interface {
+            Interface::Rust => change.clone(),
+            _ => self.model.with_list_type(change, is_direct),
+        };
+        self.model.apply(&change, is_direct);
         Box::pin(self.check_reads()).await?;
         Box::pin(self.check_files_and_ttls()).await
     }

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::document::{Document, ImportForm, ImportMode};
 use dhlrs_bag::marks::{self, Rank};
-use dhlrs_bag::{Attributes, BagNode, Edit, Label, Position, Row, Value};
+use dhlrs_bag::{Attributes, BagNode, Edit, LIST_ITEMS_MAX, Label, Position, Row, Value};
 
 use super::node::FileNode;
 use super::{Importer, overwrites, stored_child};
 use crate::digest::digest;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::first_label;
-use crate::scalars::with_stored_type;
+use crate::scalars::{Item, stored_item, typed_items, with_stored_type};
 use crate::{files, item_matcher};
 
 /// The number of stored bag nodes that are searched for the items of a part, beyond twice the part's own number.
@@ -36,6 +36,30 @@ impl Importer<'_> {
             None => vec![None; items.len()],
         };
         self.items(new, &items, sources, old)
+    }
+
+    /// Returns the descendants of a list, whose scalars have taken the types of the stored items. `None`: they stay as
+    /// they are.
+    pub(super) fn with_item_types(&self, new: FileNode<'_>, old: BagNode<'_>) -> Option<Vec<Row>> {
+        let is_table = matches!(self.rules.form, ImportForm::Table { .. });
+        if is_table || !new.is_list() || new.children().all(|item| scalar(item).is_none()) {
+            return None;
+        }
+        let stored = match old.stored_value() {
+            Some(value) => Vec::from_iter(value.as_list()?.iter().map(Some)),
+            // The items of a longer list keep their types through their pairs.
+            None if new.is_divided() || old.len() > LIST_ITEMS_MAX as u64 => return None,
+            None => Vec::from_iter(marks::items(old)?.into_iter().map(stored_item)),
+        };
+        let items = Vec::from_iter(new.children().map(scalar));
+        let mut rows = Vec::with_capacity(new.below.len());
+        for (item, typed) in new.children().zip(typed_items(&items, &stored, false)) {
+            let mut row = item.row.clone();
+            row.value = typed.or(row.value);
+            rows.push(row);
+            rows.extend_from_slice(item.below);
+        }
+        Some(rows)
     }
 
     fn pair<'a>(
@@ -226,6 +250,11 @@ impl Importer<'_> {
         }
         Ok(!labels.is_empty())
     }
+}
+
+fn scalar(item: FileNode<'_>) -> Item<'_> {
+    let value = item.row.value.as_ref();
+    value.filter(|value| value.as_list().is_none())
 }
 
 /// Returns the items of a stored list from an index on, each with its index.

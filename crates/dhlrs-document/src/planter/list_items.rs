@@ -13,8 +13,8 @@ use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::files;
 use crate::item_matcher::{self, Pairing};
 use crate::labels::first_label;
-use crate::planted::Planted;
-use crate::scalars::flat_list;
+use crate::planted::{Planted, PlantedContent};
+use crate::scalars::{flat_list, item_of, stored_item, typed_items};
 
 /// The maximum length of a list of scalars whose saves a replica merges item by item. Each item becomes a bag node in one
 /// transaction.
@@ -55,13 +55,11 @@ impl<'a> Planter<'a> {
             return None;
         }
         let values = match old.and_then(marks::items) {
-            Some(nodes) => {
-                let values = nodes.iter().filter_map(|node| node.stored_value().cloned());
-                Cow::Owned(values.take(LIST_ITEMS_MAX).collect())
-            }
-            None => Cow::Borrowed(stored.unwrap_or_default()),
+            Some(nodes) => Vec::from_iter(nodes.into_iter().take(LIST_ITEMS_MAX).map(stored_item)),
+            None => Vec::from_iter(stored.unwrap_or_default().iter().map(Some)),
         };
-        flat_list(items, &values, style.is_typed)
+        let items = Vec::from_iter(items.iter().map(item_of));
+        flat_list(&items, &values, style.is_typed)
     }
 
     pub(super) fn items(
@@ -79,6 +77,7 @@ impl<'a> Planter<'a> {
                 from == index && (old.len() == items.len() || old[from].label.parse() == Ok(index))
             })
         });
+        let mut values = self.scalars(&old, items).into_iter();
         let mut taken = BTreeSet::from_iter(old.iter().map(|item| item.label.clone()));
         let mut children = Vec::with_capacity(items.len());
         let mut ranks = Vec::with_capacity(items.len());
@@ -111,7 +110,14 @@ impl<'a> Planter<'a> {
             ranks.push(source.map(|_| Rank::of(&label, attributes)));
             self.claimed.extend(node.map(|node| node.id()));
             let typed = source.and_then(|source| self.flat_scalar(source, item));
-            children.push(self.node(label, typed.unwrap_or(item), node)?);
+            let mut child = self.node(label, typed.unwrap_or(item), node)?;
+            // The list decides the type of a scalar, not the bag node whose label it takes over.
+            if let Some(value) = values.next().flatten().filter(|_| typed.is_none())
+                && let PlantedContent::Value(planted) = &mut child.content
+            {
+                *planted = value;
+            }
+            children.push(child);
         }
         let labels = Vec::from_iter(children.iter().map(|child| child.label.as_str()));
         if old.is_empty() && self.moved.is_empty() && !self.rearranges && labels.is_sorted() {
@@ -153,6 +159,19 @@ impl<'a> Planter<'a> {
                 view: self.view(node)?,
             })
         })))
+    }
+
+    /// Returns the value of each scalar item, with its type. Empty: no stored item has a type to pass on.
+    fn scalars(&self, old: &[OldItem<'a>], items: &[Document]) -> Vec<Option<Value>> {
+        let stored = Vec::from_iter(old.iter().map(|item| match item.node {
+            Some(node) => stored_item(node),
+            None => item_of(&item.view),
+        }));
+        if stored.iter().all(Option::is_none) {
+            return Vec::new();
+        }
+        let items = Vec::from_iter(items.iter().map(item_of));
+        typed_items(&items, &stored, self.style.is_typed)
     }
 
     /// Returns the stored item of a list of scalars, if the new item is only another spelling of it.

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod hidden_parts;
 mod histories;
 mod lists;
 mod merges;

@@ -117,6 +117,33 @@ impl Node {
         }
     }
 
+    /// Returns the change that a document of JSON makes: in a list of only decimals, a number is a decimal.
+    pub(super) fn with_list_type(&self, change: &Change, is_direct: bool) -> Change {
+        let is_decimal = |item: &Self| matches!(item.kind, Kind::Typed("$dec", _));
+        let has_decimals = self.nodes().iter().any(|(steps, node)| {
+            steps == change.steps()
+                && matches!(&node.kind, Kind::List(items) if !items.is_empty() && items.iter().all(is_decimal))
+        });
+        let mut change = change.clone();
+        let items = match &mut change {
+            Change::Set(
+                _,
+                Self {
+                    kind: Kind::List(items),
+                    ..
+                },
+            ) if has_decimals => &mut items[..],
+            Change::Insert(_, _, item) if has_decimals && !is_direct => std::slice::from_mut(item),
+            _ => &mut [],
+        };
+        for item in items {
+            if let Kind::Plain(Json::Number(number)) = &item.kind {
+                item.kind = Kind::Typed("$dec", number.to_string());
+            }
+        }
+        change
+    }
+
     /// A missing field is made as an empty list.
     fn child(&mut self, step: &Step) -> &mut Self {
         match (&mut self.kind, step) {
