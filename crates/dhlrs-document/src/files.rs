@@ -22,6 +22,26 @@ pub(crate) fn has_file(row: BagNode<'_>) -> bool {
     is_file(row) || row.walk().any(|visited| is_file(visited.node))
 }
 
+/// Whether one of the new items could keep a file of one of the old items. Null keeps a file. With `omits`, so does a field
+/// that the item lacks.
+pub(crate) fn may_keep<'a>(
+    old: impl IntoIterator<Item = BagNode<'a>>,
+    items: &[Document],
+    omits: bool,
+) -> bool {
+    let keeps_itself = items.contains(&Document::NULL);
+    let keeps_inner = items.iter().any(|item| {
+        !matches!(item, Document::Scalar(_)) && (omits || item.has(|part| *part == Document::NULL))
+    });
+    old.into_iter().any(|node| {
+        if is_file(node) {
+            keeps_itself
+        } else {
+            keeps_inner && has_file(node)
+        }
+    })
+}
+
 pub(crate) fn is_description(document: &Document) -> bool {
     fields(document).is_some()
 }

@@ -112,13 +112,13 @@ impl Importer<'_> {
             let whole = Vec::from_iter(whole.map(|item| view.file(*item)));
             let found = item_matcher::pair(&Vec::from_iter(&old), &whole);
             // A null or an empty cell keeps the file of whichever item it is paired with.
-            let has_null = |item: &Document| item.has(|part| *part == Document::NULL);
-            if found
-                .guessed
-                .iter()
-                .any(|from| files::has_file(window[*from].1))
-                && (self.is_table() || whole.iter().any(has_null))
-            {
+            let mut doubtful = found.guessed.iter().map(|from| window[*from].1);
+            let is_ambiguous = if self.is_table() {
+                doubtful.any(files::has_file)
+            } else {
+                files::may_keep(doubtful, &whole, false)
+            };
+            if is_ambiguous {
                 let why = "has items with files that cannot be told apart without an `id` or a key";
                 return Err(overwrites(PlanErrorKind::Exists, list, why));
             }

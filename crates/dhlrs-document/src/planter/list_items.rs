@@ -197,9 +197,8 @@ impl<'a> Planter<'a> {
             list.map(|list| list.label().to_string())
                 .unwrap_or_default()
         };
-        let has_file = |from: &usize| old[*from].node.is_some_and(files::has_file);
-        let has_null = |item: &Document| item.has(|part| *part == Document::NULL);
-        if guessed.iter().any(has_file) && (self.style.is_typed || items.iter().any(has_null)) {
+        let doubtful = guessed.iter().filter_map(|from| old[*from].node);
+        if !guessed.is_empty() && files::may_keep(doubtful, items, self.style.is_typed) {
             return Err(invalid(format!(
                 "the items with files in `{}` cannot be told apart: give each item an `id`, or change one item at a \
                  time",

@@ -1,9 +1,11 @@
 //! A save keeps the parts that its writer cannot see.
 
+use dhlrs_bag::Bag;
 use dhlrs_bag::document::{Action, Document};
+use dhlrs_document::{Context, plan};
 use serde_json::{Value as Json, json};
 
-use crate::store::{Store, document, set};
+use crate::store::{Store, document, set, step};
 
 #[test]
 fn unchanged_items_keep_their_types() {
@@ -36,6 +38,29 @@ fn in_a_mixed_list_only_a_string_takes_the_type_of_the_replaced_item() {
         &json!(["rice", "4.50"]),
         &json!(["rice", {"$dec": "4.50"}]),
     );
+}
+
+#[test]
+fn a_list_with_files_is_refused_only_if_an_item_could_keep_one() {
+    let file = |digit: &str| json!({"$file": {"hash": digit.repeat(64), "size": 1}});
+    let context = Context {
+        has_file: &|_| true,
+        ..Context::default()
+    };
+    let accepts = |stored: &Json, saved: Json| {
+        let mut bag = Bag::new();
+        let first = [step("list", set(stored, false))];
+        let edits = plan(&bag, &first, &context).unwrap().into_edits();
+        bag.edit_all(&edits).unwrap();
+        plan(&bag, &[step("list", set(&saved, true))], &context).is_ok()
+    };
+    let bare = json!([file("1"), 3.5, file("2")]);
+    assert!(accepts(&bare, json!([false])));
+    assert!(accepts(&bare, json!([{"n": null}])));
+    assert!(!accepts(&bare, json!([null])));
+    let rows = json!([{"photo": file("1")}, {"photo": file("2")}]);
+    assert!(accepts(&rows, json!([false])));
+    assert!(!accepts(&rows, json!([{"photo": null}])));
 }
 
 /// Saves a list by `set` and by `update`, in each kind of store, over a list that is one value and over one that is a bag.
