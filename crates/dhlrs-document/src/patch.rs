@@ -19,14 +19,13 @@ pub(crate) fn patch(
 ) -> Result<(), PlanError> {
     let old = writer.tree.stored_node(path);
     let path = &by_labels(path, old);
-    let placement = &Placement::default();
     let members = match document {
         Document::Scalar(value) => {
             let value = with_stored_type(value, old.and_then(|old| old.stored_value()), false);
-            return writer.set(path, &Document::Scalar(value), placement);
+            return replace(writer, path, &Document::Scalar(value));
         }
         Document::Object(members) if !files::is_description(document) => members,
-        _ => return writer.set(path, document, placement),
+        _ => return replace(writer, path, document),
     };
     if let Some(file) = old.filter(|old| path.query().is_none() && files::is_file(*old)) {
         return members.first().map_or(Ok(()), |_| files::refuse_file(file));
@@ -45,7 +44,7 @@ pub(crate) fn patch(
         )));
     }
     let Some(object) = old.filter(|old| !is_list && old.stored_value().is_none()) else {
-        return writer.set(path, &without_nulls(document), placement);
+        return replace(writer, path, &without_nulls(document));
     };
     // The labels of an unmarked bag decide whether it reads as a list, and the patch changes them.
     let may_be_list = match Shape::of(object.attributes()) {
@@ -70,6 +69,24 @@ pub(crate) fn patch(
             let attributes = marks::attribute(marks::KEY, key.clone());
             writer.edits.push(Edit::SetAttributes { path, attributes });
         }
+    }
+    Ok(())
+}
+
+/// Gives a field new content. Unlike the path of a `set`, the field keeps its TTL.
+fn replace(
+    writer: &mut Writer<'_>,
+    path: &Path<'static>,
+    document: &Document,
+) -> Result<(), PlanError> {
+    writer.set(path, document, &Placement::default())?;
+    if let Some(has_ttl) = writer.style.context.has_ttl
+        && path.query().is_none()
+        && let Some(old) = writer.tree.stored_node(path)
+        && has_ttl(old.id())
+    {
+        writer.cleared.pop_if(|(_, id)| *id == old.id());
+        writer.updated.push(path.clone());
     }
     Ok(())
 }

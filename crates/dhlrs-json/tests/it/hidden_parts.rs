@@ -63,6 +63,23 @@ fn a_list_with_files_is_refused_only_if_an_item_could_keep_one() {
     assert!(!accepts(&rows, json!([{"photo": null}])));
 }
 
+#[test]
+fn a_patched_field_keeps_its_ttl() {
+    let mut store = Store::new(None);
+    store.write("user", set(&json!({"code": 1, "cart": [{"id": 1}]}), false));
+    let context = Context {
+        has_ttl: Some(&|_| true),
+        ..Context::default()
+    };
+    let changes = document(&json!({"code": 2, "cart": [{"id": 2}]}), false);
+    let steps = [step("user", Action::Patch(changes))];
+    let plan = plan(store.bag(), &steps, &context).unwrap();
+    assert_eq!(plan.cleared, []);
+    for field in ["user.code", "user.cart"] {
+        assert!(plan.updated.iter().any(|path| path.as_str() == field));
+    }
+}
+
 /// Saves a list by `set` and by `update`, in each kind of store, over a list that is one value and over one that is a bag.
 #[track_caller]
 fn saves(stored: &Json, saved: &Json, expected: &Json) {
