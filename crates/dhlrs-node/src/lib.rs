@@ -132,7 +132,7 @@ pub use mailbox::strong_port::StrongPort;
 #[doc(hidden)]
 pub use mailbox::update_queues::{UpdateQueues, UpdateTurn};
 #[doc(hidden)]
-pub use mailbox::work::{WorkerAttempt, WorkerPoll};
+pub use mailbox::work::{WorkRequest, WorkerAttempt, WorkerPoll};
 #[doc(hidden)]
 pub use net::linker::Linker;
 pub use node::Node;

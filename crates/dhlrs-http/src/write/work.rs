@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use dhlrs_node::WorkerPoll;
+use dhlrs_node::{WorkRequest, WorkerPoll};
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{FunctionOptions, Outcome};
 use dhlrs_wire::access::Principal;
@@ -19,14 +19,6 @@ use crate::state::Api;
 use crate::state::stream_slots::reserve;
 
 const WORKER_ID_BYTES_MAX: usize = 64;
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Poll {
-    worker: String,
-    at_once: usize,
-    running: Vec<String>,
-}
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -64,40 +56,24 @@ pub(crate) async fn execute(
             Report::Retry(why) => Outcome::NoAnswer { why: why.into() },
             Report::GiveUp(why) => Outcome::Refused { why: why.into() },
         };
-        let settling = api
-            .node
-            .settle_call(store, function, attempt.to_string(), outcome);
-        format!(r#"{{"accepted":{}}}"#, settling.await?)
+        let settle = |reply| WorkRequest::Settle(attempt.to_string(), outcome, reply);
+        let is_accepted = api.node.ask_for_worker((store, function), settle).await?;
+        format!(r#"{{"accepted":{is_accepted}}}"#)
     } else {
-        let poll = poll_of(&body)?;
+        let poll: WorkerPoll = serde_json::from_str(&body).map_err(Failure::bad_input)?;
+        if poll.worker.len() > WORKER_ID_BYTES_MAX || poll.at_once > FunctionOptions::AT_ONCE_MAX {
+            return Err(Failure::bad_input(format!(
+                "`worker` must have at most {WORKER_ID_BYTES_MAX} bytes, and `at_once` must be at most {}",
+                FunctionOptions::AT_ONCE_MAX
+            )));
+        }
         let _slot = reserve(&api.places, &api.options, request)?;
-        let attempts = api
-            .node
-            .fetch_calls(store, function, poll)
-            .await?
-            .into_iter();
+        let fetch = |reply| WorkRequest::Poll(poll, reply);
+        let answer = api.node.ask_for_worker((store, function), fetch).await?;
+        let attempts = answer.map_err(dhlrs_node::Error::from)?.into_iter();
         let attempts =
             attempts.map(|attempt| format!(r#"{{"id":"{}","call":{}}}"#, attempt.id, attempt.call));
         format!(r#"{{"attempts":[{}]}}"#, Vec::from_iter(attempts).join(","))
     };
     Ok(json_answer(StatusCode::OK, json))
-}
-
-fn poll_of(body: &str) -> Result<WorkerPoll, Failure> {
-    let Poll {
-        worker,
-        at_once,
-        running,
-    } = serde_json::from_str(body).map_err(Failure::bad_input)?;
-    if worker.len() > WORKER_ID_BYTES_MAX || at_once > FunctionOptions::AT_ONCE_MAX {
-        return Err(Failure::bad_input(format!(
-            "`worker` must have at most {WORKER_ID_BYTES_MAX} bytes, and `at_once` must be at most {}",
-            FunctionOptions::AT_ONCE_MAX
-        )));
-    }
-    Ok(WorkerPoll {
-        worker,
-        at_once,
-        running,
-    })
 }

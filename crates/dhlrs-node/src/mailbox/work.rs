@@ -9,7 +9,8 @@ use tokio::sync::oneshot;
 pub(crate) type DeskName = (StoreName, String);
 
 /// A worker's request for calls. It is also the heartbeat of the worker's attempts.
-#[derive(Debug)]
+#[derive(Debug, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct WorkerPoll {
     /// A random id, the same in each poll of one worker.
     pub worker: String,
@@ -30,7 +31,10 @@ pub struct WorkerAttempt {
 
 pub(crate) type PollReply = oneshot::Sender<Result<Vec<WorkerAttempt>, Refusal>>;
 
-pub(crate) enum WorkRequest {
+/// A request of a worker, with the sender of its answer.
+#[derive(Debug)]
+pub enum WorkRequest {
+    /// Waits a short time for calls. If its receiver is dropped, all attempts of the worker fail.
     Poll(WorkerPoll, PollReply),
     /// The id and the outcome of an attempt. The answer is whether the attempt was still running.
     Settle(String, Outcome, oneshot::Sender<bool>),

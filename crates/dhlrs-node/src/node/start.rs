@@ -1,7 +1,6 @@
 //! Starts a node. If a step fails, the earlier steps are cleaned up.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::mem::take;
 use std::path::Path as FilePath;
 use std::sync::Arc;
@@ -63,7 +62,6 @@ use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
-use crate::runtime::work::Desks;
 use crate::setup::merging::Merge;
 use crate::supervisor::Tasks;
 use crate::topics::TopicTask;
@@ -452,10 +450,8 @@ fn wire_driver(
         neighbours: neighbours.clone(),
         resolvers: ResolverTasks::new(take(&mut builder.code)),
         functions: FunctionTasks::new(take(&mut builder.functions)),
-        desks: Desks::new(
-            take(&mut builder.worker_functions),
-            RandomState::new().hash_one(()),
-        ),
+        desks: BTreeMap::new(),
+        worker_functions: take(&mut builder.worker_functions),
         state: State::new(),
         watchdog: Watchdog::start(shared.turn_times.clone()).map_err(|error| {
             let what = format!("cannot start the thread of the watchdog: {error}");

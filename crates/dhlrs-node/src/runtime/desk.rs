@@ -4,6 +4,7 @@
 //! store, which can still cancel it, let it expire, or leave it to the next leader.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
 
 use dhlrs_rules::Outcome;
 use dhlrs_store::{ErrandId, Workers};
@@ -28,11 +29,11 @@ pub(crate) struct Desk {
     pub(super) reported: Workers,
 }
 
-pub(super) struct Offer {
-    pub(super) errand: ErrandId,
-    pub(super) attempt: WorkerAttempt,
+struct Offer {
+    errand: ErrandId,
+    attempt: WorkerAttempt,
     /// The monotonic time in ms at which the store has started the call.
-    pub(super) at_ms: u64,
+    at_ms: u64,
 }
 
 #[derive(Default)]
@@ -53,10 +54,16 @@ struct Attempt {
 }
 
 impl Desk {
-    pub(super) fn offer(&mut self, offer: Offer) {
-        let now_ms = offer.at_ms;
-        self.offers.push_back(offer);
-        self.deal(now_ms);
+    pub(super) fn offer(&mut self, at_ms: u64, errand: ErrandId, call: String) {
+        // The id is random, so that an outcome from before a restart fits no attempt.
+        let id = format!("{:016x}", RandomState::new().hash_one(errand));
+        let attempt = WorkerAttempt { id, call };
+        self.offers.push_back(Offer {
+            errand,
+            attempt,
+            at_ms,
+        });
+        self.deal(at_ms);
     }
 
     pub(super) fn poll(&mut self, now_ms: u64, poll: WorkerPoll, reply: PollReply) {

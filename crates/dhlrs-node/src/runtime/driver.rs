@@ -10,6 +10,7 @@ use dhlrs_engine::{CallId, Engine, MemberInput};
 use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_link::{LinkId, LinkInput, Side};
 use dhlrs_path::StoreName;
+use dhlrs_rules::FunctionOptions;
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
@@ -27,13 +28,15 @@ use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
 use crate::mailbox::strong_port::StrongPorts;
+use crate::mailbox::work::DeskName;
 use crate::net::connection::{DRAIN_MS_MAX, HEARTBEAT, INBOUND_BYTES_MAX, Outbox, carry, outbox};
+use crate::runtime::desk::Desk;
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
-use crate::runtime::work::{Desks, SWEEP_MS};
+use crate::runtime::work::SWEEP_MS;
 use crate::supervisor::{Supervisor, joined};
 
 /// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
@@ -71,7 +74,9 @@ pub(crate) struct Driver {
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,
-    pub(crate) desks: Desks,
+    pub(crate) desks: BTreeMap<DeskName, Desk>,
+    /// The options of functions whose calls workers fetch.
+    pub(crate) worker_functions: BTreeMap<String, FunctionOptions>,
     pub(crate) state: State,
     pub(crate) watchdog: Watchdog,
     /// `None`: this node asks for no heartbeats.
@@ -209,7 +214,7 @@ impl Driver {
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
-                _ = sweep.tick(), if !self.desks.open.is_empty() => self.sweep_desks(),
+                _ = sweep.tick(), if !self.desks.is_empty() => self.sweep_desks(),
             }
         }
     }

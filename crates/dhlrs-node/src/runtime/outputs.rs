@@ -221,7 +221,8 @@ impl Driver {
                     self.functions.start((store, errand), function, call);
                 } else {
                     let now_ms = self.clock.now().monotonic_ms;
-                    self.desks.offer(now_ms, (store, function), errand, &call);
+                    self.desk((store, function))
+                        .offer(now_ms, errand, call.to_json());
                 }
             }
             Output::Log { store, line } => self.state.log.line(store.as_str(), &line),

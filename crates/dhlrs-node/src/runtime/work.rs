@@ -1,71 +1,30 @@
 //! Connects the desks of workers to the rule stores.
 
-use std::collections::BTreeMap;
-
 use dhlrs_engine::Input;
 use dhlrs_rules::FunctionOptions;
-use dhlrs_store::{ErrandId, Store};
+use dhlrs_store::Store;
 use dhlrs_wire::{Refusal, RefusalKind};
 
-use crate::mailbox::work::{DeskName, WorkRequest, WorkerAttempt};
-use crate::runtime::desk::{Desk, Offer};
+use crate::mailbox::work::{DeskName, WorkRequest};
+use crate::runtime::desk::Desk;
 use crate::runtime::driver::Driver;
-use crate::runtime::function_tasks::FunctionCall;
 
 /// How often the desks look for workers that are gone, in ms.
 pub(super) const SWEEP_MS: u64 = 250;
 
-pub(crate) struct Desks {
-    pub(super) open: BTreeMap<DeskName, Desk>,
-    options: BTreeMap<String, FunctionOptions>,
-    /// The id of the last attempt. It starts at random, so that an outcome from before a restart fits no attempt.
-    last_attempt: u64,
-}
-
-impl Desks {
-    pub(crate) const fn new(options: BTreeMap<String, FunctionOptions>, seed: u64) -> Self {
-        Self {
-            open: BTreeMap::new(),
-            options,
-            last_attempt: seed,
-        }
-    }
-
-    pub(super) fn offer(
-        &mut self,
-        at_ms: u64,
-        name: DeskName,
-        errand: ErrandId,
-        call: &FunctionCall,
-    ) {
-        self.last_attempt = self.last_attempt.wrapping_add(1);
-        let attempt = WorkerAttempt {
-            id: format!("{:016x}", self.last_attempt),
-            call: call.to_json(),
-        };
-        self.open.entry(name).or_default().offer(Offer {
-            errand,
-            attempt,
-            at_ms,
-        });
-    }
-}
-
 impl Driver {
+    pub(super) fn desk(&mut self, name: DeskName) -> &mut Desk {
+        self.desks.entry(name).or_default()
+    }
+
     pub(super) fn serve_worker(&mut self, now_ms: u64, name: DeskName, request: WorkRequest) {
         match request {
             WorkRequest::Poll(poll, reply) => match self.check_desk(&name) {
-                Ok(()) => self
-                    .desks
-                    .open
-                    .entry(name)
-                    .or_default()
-                    .poll(now_ms, poll, reply),
+                Ok(()) => self.desk(name).poll(now_ms, poll, reply),
                 Err(refusal) => _ = reply.send(Err(refusal)),
             },
             WorkRequest::Settle(attempt, outcome, reply) => {
-                let desk = self.desks.open.get_mut(&name);
-                let _ = reply.send(desk.is_some_and(|desk| desk.settle(now_ms, &attempt, outcome)));
+                let _ = reply.send(self.desk(name).settle(now_ms, &attempt, outcome));
             }
         }
         self.report_desks();
@@ -73,8 +32,8 @@ impl Driver {
 
     pub(super) fn sweep_desks(&mut self) {
         let now_ms = self.clock.now().monotonic_ms;
-        for ((_, function), desk) in &mut self.desks.open {
-            let options = self.desks.options.get(function);
+        for ((_, function), desk) in &mut self.desks {
+            let options = self.worker_functions.get(function);
             desk.sweep(now_ms, options.and_then(FunctionOptions::own_timeout_ms));
         }
         self.report_desks();
@@ -97,7 +56,7 @@ impl Driver {
     /// Tells the stores of changed workers, and of outcomes.
     fn report_desks(&mut self) {
         let mut inputs = Vec::new();
-        self.desks.open.retain(|(name, function), desk| {
+        self.desks.retain(|(name, function), desk| {
             let workers = desk.workers();
             if std::mem::replace(&mut desk.reported, workers) != workers
                 && let Some(store) = self.engine.store_mut(name)

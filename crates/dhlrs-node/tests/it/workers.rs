@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
-use dhlrs_node::{FunctionOptions, Node, NodeHandle, StoreOptions, WorkerAttempt, WorkerPoll};
+use dhlrs_node::{
+    FunctionOptions, Node, NodeHandle, StoreOptions, WorkRequest, WorkerAttempt, WorkerPoll,
+};
 use dhlrs_rules::Outcome;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::mesh::{Mesh, start};
@@ -33,10 +36,10 @@ impl Worker {
             at_once: 1,
             running,
         };
-        let fetching = self
-            .node
-            .fetch_calls("jobs".parse().unwrap(), "run".to_owned(), poll);
-        fetching.await.unwrap().pop()
+        self.ask(|reply| WorkRequest::Poll(poll, reply))
+            .await
+            .unwrap()
+            .pop()
     }
 
     /// Polls for up to a minute.
@@ -50,16 +53,16 @@ impl Worker {
     }
 
     async fn finish(&self, attempt: &WorkerAttempt) -> bool {
-        let (store, outcome) = (
-            "jobs".parse().unwrap(),
-            Outcome::Answered {
-                answer: "null".into(),
-            },
-        );
-        let settling = self
-            .node
-            .settle_call(store, "run".to_owned(), attempt.id.clone(), outcome);
-        settling.await.unwrap()
+        let outcome = Outcome::Answered {
+            answer: "null".into(),
+        };
+        self.ask(|reply| WorkRequest::Settle(attempt.id.clone(), outcome, reply))
+            .await
+    }
+
+    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> WorkRequest) -> T {
+        let name = ("jobs".parse().unwrap(), "run".to_owned());
+        self.node.ask_for_worker(name, request).await.unwrap()
     }
 }
 
