@@ -203,8 +203,10 @@ struct Reacting {
     exempt: u64,
     /// The times of the rule's reactions within the last minute.
     recent: VecDeque<i64>,
-    /// The subjects of the rule's latest writes, newest first.
-    written: VecDeque<Key>,
+    /// The subjects of the rule's writes in the second `written_in`.
+    written: BTreeSet<Key>,
+    /// The time of the last write, in seconds.
+    written_in: i64,
     /// The time in ns at which a full store refused the rule's last write. `None`: that write had another outcome.
     refused_at: Option<i64>,
 }

@@ -118,6 +118,7 @@ impl Agenda {
             Outcome::Answered { answer } => {
                 self.note_error(&rule, None);
                 self.outbox.answered(&function);
+                self.outbox.free_next(key, now.view.now.as_ns());
                 return self.end_call(now, key, Some(answer));
             }
             Outcome::Refused { why } => {
@@ -164,7 +165,7 @@ impl Agenda {
             return false;
         };
         // The default expiry is meant for an outage, and must not cut a burst short.
-        let token = self.token_time(&call.rule);
+        let token = self.token_time(&call.rule).max(self.outbox.freed_at(key));
         let token = token.filter(|_| self.outbox.options(&call.function).has_default_expiry);
         let since = call.from.as_ns().max(token.unwrap_or(i64::MIN));
         let age_ms = now.view.now.as_ns().saturating_sub(since) / 1_000_000;

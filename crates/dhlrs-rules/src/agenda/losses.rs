@@ -47,7 +47,15 @@ impl Agenda {
 
     /// Records that due matches of a rule have ended. `key` is `None` for plain matches.
     pub(super) fn note_unwritten(&mut self, rule: usize, count: u64, key: Option<Key>) {
-        if count > 0 && !self.is_deliberate && self.is_backlogged(&self.rules[rule].manner.name) {
+        let manner = &self.rules[rule].manner;
+        if let Target::Function(function) = &manner.target
+            && count > 0
+            && !self.is_deliberate
+            && !self.is_restore
+            && self.is_backlogged(&manner.name)
+        {
+            self.lost_writes
+                .insert(function.clone(), manner.name.clone());
             return self.note_uncalled_because(rule, "the rule had too many pending calls");
         }
         let is_blocked_own =

@@ -79,6 +79,8 @@ struct Entry {
     sequence: Key,
     /// Whether the call has been started in this process.
     has_started: bool,
+    /// The time in ns at which the previous call of the sequence was delivered. `None`: this call has not waited for that.
+    freed_at: Option<i64>,
     place: CallStage,
     /// The time of the first failure in this process, and the last error. `None`: no attempt has failed.
     failing: Option<(i64, Text)>,
@@ -180,6 +182,7 @@ impl Outbox {
             turn: Turn { tries: 0, number },
             sequence,
             has_started: false,
+            freed_at: None,
             place,
             failing: None,
             pause_ns: 0,
@@ -206,7 +209,11 @@ impl Outbox {
 
     /// Returns, for each failing function, the number of calls awaiting a retry and the newest call's error.
     pub(super) fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
-        let mut entries: Vec<&Entry> = self.calls.values().collect();
+        let mut entries: Vec<&Entry> = self
+            .calls
+            .values()
+            .filter(|entry| entry.failing.is_some())
+            .collect();
         entries.sort_by_key(|entry| entry.turn.number);
         let mut found: BTreeMap<Text, (u64, Text)> = BTreeMap::new();
         for entry in entries {
@@ -229,15 +236,16 @@ impl Outbox {
         let free = lanes.filter(|((_, function), _)| self.rests_until(function) <= time);
         let firsts = free.filter_map(|((rule, function), lane)| {
             let callee = self.functions.get(function)?;
-            let (turn, key) = match callee.options.is_ordered {
-                true => {
-                    let oldest = *callee.pending.values().next()?;
-                    lane.get(&(self.calls.get(&oldest)?.turn, oldest))?
-                }
-                false => lane.first()?,
+            // A retry needs no token.
+            let tries = u32::from(!callee.options.is_fetched() && !has_token(rule));
+            let (turn, key) = if callee.options.is_ordered {
+                let oldest = *callee.pending.values().next()?;
+                lane.get(&(self.calls.get(&oldest)?.turn, oldest))?
+            } else {
+                lane.range((Turn { tries, number: 0 }, Key::default())..)
+                    .next()?
             };
-            let may_start = callee.in_flight < callee.options.calls_max()
-                && (callee.options.is_fetched() || has_token(rule));
+            let may_start = callee.in_flight < callee.options.calls_max() && turn.tries >= tries;
             may_start.then(|| (turn.tries, Reverse(salience(rule)), turn.number, *key))
         });
         let (_, Reverse(salience), _, key) = firsts.min()?;
@@ -285,6 +293,18 @@ impl Outbox {
         entry.place = CallStage::InFlight;
         self.enter(key, entry);
         Some(started)
+    }
+
+    /// Records the delivery of a call in the next call of its sequence.
+    pub(super) fn free_next(&mut self, key: Key, time: i64) -> Option<()> {
+        let sequence = self.calls.get(&key)?.sequence;
+        let mut calls = self.sequences.range((sequence, 0)..=(sequence, u64::MAX));
+        self.calls.get_mut(calls.nth(1)?.1)?.freed_at = Some(time);
+        Some(())
+    }
+
+    pub(super) fn freed_at(&self, key: Key) -> Option<i64> {
+        self.calls.get(&key)?.freed_at
     }
 
     /// Requeues a call after a short pause, without counting an attempt.

@@ -4,12 +4,10 @@ use std::{collections::BTreeSet, num::NonZeroU64};
 
 use dhlrs_bag::{Text, Timestamp};
 
-use super::{Agenda, Now, SECOND_NS, State, Target};
+use super::{Agenda, Now, SECOND_NS, State, Target, outbox::record_key};
 use crate::{Key, PACED_CALLS_MAX, RecordState};
 
 const MINUTE_NS: i64 = 60 * SECOND_NS;
-/// The number of a rule's latest writes in which a repeated subject counts as a cycle across nodes.
-const CYCLE_WRITES_MAX: usize = 16;
 
 /// A token bucket: this many reactions at once, and then this many a minute.
 #[derive(Clone, Copy, Debug)]
@@ -80,10 +78,11 @@ impl Agenda {
             return false;
         };
         let subject = parts.subject(&now.view.tuple(rule.matches.slots(index)));
-        let is_repeat = rule.written.contains(&subject);
-        rule.written.truncate(CYCLE_WRITES_MAX - 1);
-        rule.written.push_front(subject);
-        is_repeat
+        let second = now.view.now.as_ns() / SECOND_NS;
+        if std::mem::replace(&mut rule.written_in, second) != second {
+            rule.written.clear();
+        }
+        !rule.written.insert(subject)
     }
 
     /// Forgets the debts that are paid.
@@ -130,6 +129,22 @@ impl Agenda {
     pub(crate) fn list_old(&mut self, beginners: BTreeSet<Text>) {
         self.old = (self.pace.is_some() || !beginners.is_empty()).then(Default::default);
         self.beginners = beginners;
+    }
+
+    /// Turns the restored delays that have ended without a reaction into old matches.
+    pub(crate) fn hold_overdue(&mut self, at: Timestamp) {
+        for (key, record) in &mut self.restored {
+            if let RecordState::Waiting { from } | RecordState::Timed { from, .. } = record.state
+                && from <= at
+                && self.outbox.get(record_key(*key, from)).is_none()
+                && (self.by_name.get(&record.rule))
+                    .is_some_and(|index| self.rules[*index].manner.target != Target::Own)
+            {
+                record.state = RecordState::Old { at };
+                let place = (record.rule.clone(), *key);
+                self.changes.insert(place, Some(record.state.clone()));
+            }
+        }
     }
 
     pub(crate) fn skip_old(&mut self, now: &Now<'_>) {

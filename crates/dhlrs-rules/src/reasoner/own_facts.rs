@@ -29,7 +29,8 @@ impl Reasoner {
     }
 
     /// Returns each source store to which a write was lost since the last call, with the rule of that write. A write is
-    /// lost if its match ends before it runs, and no later write replaces it.
+    /// lost if its match ends before it runs, and no later write replaces it. A function whose call was lost in a backlog is
+    /// listed like a store.
     #[doc(hidden)]
     pub fn take_lost_writes(&mut self) -> BTreeMap<Text, Text> {
         std::mem::take(&mut self.agenda.lost_writes)

@@ -272,6 +272,12 @@ impl Reasoner {
         self.agenda.list_old(beginners);
     }
 
+    /// Treats the [restored](Self::restore) matches whose delays have ended as old, because another node has reacted to them.
+    #[doc(hidden)]
+    pub fn hold_overdue(&mut self, now: Timestamp) {
+        self.agenda.hold_overdue(now);
+    }
+
     /// Returns each function that has pending calls, with their number.
     #[doc(hidden)]
     pub fn pending_calls(&self) -> impl Iterator<Item = (&Text, usize)> {

@@ -65,6 +65,7 @@ fn matches_beyond_the_pending_calls_wait_and_halt_nothing() {
         Changes::new().remove("Pump", &PACED_CALLS_MAX.to_string()),
     );
     assert_eq!(calls(&mut reasoner, 0), 1);
+    assert_eq!(reasoner.take_lost_writes()["page"], "r");
     let status = reasoner.status("r").unwrap();
     assert_eq!(
         (status.pending, status.missed_calls, status.halted),
@@ -100,6 +101,52 @@ fn a_restart_keeps_the_debt_even_if_no_call_is_pending_and_the_clock_is_set_back
             expected
         );
     }
+}
+
+#[test]
+fn a_retry_needs_no_token() {
+    let mut reasoner = reasoner(PAGE);
+    reasoner.set_pace(1.try_into().ok());
+    reasoner.step(at(0), pumps(0..5, 1));
+    let call = reasoner.next(at(0)).unwrap();
+    reasoner.settle(at(0), &call, Outcome::NoAnswer { why: "busy".into() });
+    assert_eq!(reasoner.next(at(1)).unwrap().action, call.action);
+}
+
+#[test]
+fn a_command_does_not_expire_behind_a_paced_one() {
+    let off = r#"rule "off" per p when p: Pump(bar == 0) then call page(id: p.id)"#;
+    let mut reasoner = reasoner(&[PAGE, off].join(" "));
+    reasoner.set_pace(60.try_into().ok());
+    let (options, _) = FunctionOptions::new().for_commands(60_000, "+", &["id"]);
+    reasoner.set_function_options("page", options);
+    reasoner.step(at(0), pumps(0..200, 1));
+    reasoner.step(at(0), pumps(200..201, 1));
+    reasoner.step(at(0), pumps(200..201, 0));
+    assert_eq!(
+        (0..200)
+            .map(|second| calls(&mut reasoner, second))
+            .sum::<usize>(),
+        202
+    );
+}
+
+#[test]
+fn a_cycle_of_many_facts_through_other_nodes_is_paced() {
+    let mut reasoner = reasoner(r#"rule "r" when p: Pump(bar == 1) then set p.bar = 2"#);
+    reasoner.set_pace(5.try_into().ok());
+    reasoner.set_remote_sources(true);
+    let writes = [0, 1].map(|_| {
+        reasoner.step(at(0), pumps(0..100, 2));
+        reasoner.step(at(0), pumps(0..100, 1).and("plant", 1));
+        let mut count = 0;
+        while let Some(write) = reasoner.next(at(0)) {
+            reasoner.settle(at(0), &write, Outcome::Written { revision: 1 });
+            count += 1;
+        }
+        count
+    });
+    assert_eq!(writes, [100, 5]);
 }
 
 #[test]

@@ -262,7 +262,7 @@ fn a_write_that_a_burst_loses_is_a_problem_also_after_a_restart() {
     let engine = cluster.engine_mut(node).unwrap();
     let problems = engine.problems_of(Time::default(), &"r".parse().unwrap());
     let problems = format!("{problems:?}");
-    assert!(problems.contains("a write of rule alarm"), "{problems}");
+    assert!(problems.contains("a reaction of rule alarm"), "{problems}");
 }
 
 #[test]

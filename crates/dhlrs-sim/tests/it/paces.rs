@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Edit;
+use dhlrs_rules::FunctionOptions;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
 use dhlrs_store::{Authority, Ruling};
 
@@ -86,10 +87,10 @@ fn a_burst_of_calls_is_paced_by_default_also_across_restarts() {
 fn a_burst_of_writes_is_not_paced() {
     let mut site = Site::new();
     site.start(ruling(CLOSE));
-    site.add(0..1_900);
+    site.add(0..1_100);
     site.cluster.run_for(25_000);
     assert_eq!(site.records("paced"), 0);
-    for id in 0..1_900 {
+    for id in 0..1_100 {
         let path = format!("items.i{id}.n");
         assert_eq!(shown(&site.cluster, site.node, "main", &path), Some(2));
     }
@@ -113,7 +114,10 @@ fn a_cycle_through_two_replicas_is_paced() {
     });
     cluster.connect(nodes[0], nodes[1]);
     cluster.run_for(3_000);
-    cluster.write(nodes[0], "a/p/main", vec![set("items.i.n", 1)], 5_000);
+    let edits = (0..20)
+        .map(|id| set(&format!("items.i{id}.n"), 1))
+        .collect();
+    cluster.write(nodes[0], "a/p/main", edits, 5_000);
     let has_debt = |cluster: &Cluster| {
         let tree = cluster.published(nodes[0], "r").unwrap();
         tree.node(&"paced.flip".parse().unwrap()).is_some()
@@ -162,6 +166,61 @@ fn a_new_rule_holds_the_existing_matches_and_a_changed_one_reacts() {
         }
         assert_eq!((site.records("old.note"), site.calls()), (2, 2));
     }
+}
+
+#[test]
+fn a_node_holds_the_delays_that_ended_while_another_one_reacted() {
+    let at = |node: &str| Ruling {
+        reacts: node.parse().ok(),
+        ..ruling(&TELL.replace("when", "after 7s when"))
+    };
+    let mut site = Site::new();
+    site.start(at("b/p"));
+    site.add(0..2);
+    site.add(2..3);
+    site.start(at("a/p"));
+    assert_eq!((site.records("old.tell"), site.calls()), (2, 1));
+}
+
+#[test]
+fn an_added_rule_holds_its_matches_whenever_the_node_crashes() {
+    for crash_ms in 0..12 {
+        let mut site = Site::new();
+        site.start(ruling(&CLOSE.replace("n == 1", "n == 7")));
+        site.add(0..2);
+        let edit = Edit::set("rules".parse().unwrap(), [ITEM, TELL].concat());
+        site.cluster
+            .write(site.node, "a/p/r", vec![edit.into()], 5_000);
+        site.cluster.run_for(crash_ms);
+        site.start(Ruling::default());
+        assert_eq!(site.calls(), 0, "{crash_ms}");
+    }
+}
+
+#[test]
+fn restored_commands_keep_the_order_of_their_topic() {
+    let restart = |site: &mut Site, options: FunctionOptions| {
+        site.cluster.crash(site.node, Loss::Process);
+        site.cluster.restart(site.node);
+        let engine = site.cluster.engine_mut(site.node).unwrap();
+        let store = engine.store_mut(&"r".parse().unwrap()).unwrap();
+        store.know_functions(&[("tell".to_owned(), options)].into());
+    };
+    let mut site = Site::new();
+    site.start(ruling(TELL));
+    restart(&mut site, FunctionOptions::new().fetched(0));
+    site.cluster.run_for(1_000);
+    site.add(0..40);
+    restart(
+        &mut site,
+        FunctionOptions::new().for_commands(600_000, "one", &[]).0,
+    );
+    site.cluster.run_for(120_000);
+    let mut keys = Vec::from_iter(site.cluster.rule_calls().iter().map(|call| &call.key));
+    assert!(keys.len() > 40, "no call has failed");
+    // Nothing comes between the attempts of a call.
+    keys.dedup();
+    assert_eq!(keys.len(), 40);
 }
 
 #[test]

@@ -123,12 +123,26 @@ impl Member {
 /// The first member leads and books an order. The second one has seen the order, but not its record.
 fn booking() -> (Bench, Member, Member) {
     let mut strong = Bench::in_memory();
+    let (mut first, mut second) = (Member::new(1, &strong), Member::new(2, &strong));
     strong.set("open.o1.n", 1);
-    let (mut first, second) = (Member::new(1, &strong), Member::new(2, &strong));
+    second.see(&strong);
     first.lead(&mut strong, 1);
     first.catch_up(&mut strong);
     assert_eq!(first.calls.len(), 1);
     (strong, first, second)
+}
+
+#[test]
+fn a_new_rule_store_in_a_running_cluster_holds_the_existing_matches() {
+    let mut strong = Bench::in_memory();
+    strong.set("open.o1.n", 1);
+    let mut member = Member::new(1, &strong);
+    member.lead(&mut strong, 1);
+    member.catch_up(&mut strong);
+    assert_eq!(member.calls, []);
+    strong.set("open.o2.n", 1);
+    member.catch_up(&mut strong);
+    assert_eq!(member.calls.len(), 1);
 }
 
 #[test]

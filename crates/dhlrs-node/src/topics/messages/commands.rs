@@ -53,7 +53,7 @@ pub(crate) fn function(
     let shape = levels
         .iter()
         .map(|level| placeholder(level).map_or(level.as_str(), |_| "+"));
-    let shape = Vec::from_iter(shape).join("/");
+    let shape = format!("{}/{}", url.authority(), Vec::from_iter(shape).join("/"));
     let arguments = Vec::from_iter(levels.iter().filter_map(|level| placeholder(level)));
     let (options, expiry_ms) = options.for_commands(EXPIRY_MS, &shape, &arguments);
     let commands = Arc::new(Commands {

@@ -118,7 +118,9 @@ impl Ruled {
         let Some(mut old) = old else { return true };
         // An earlier release has not stored the names.
         concluded.edits.extend(renames::follow(&mut old, tree));
-        Self::note_added_rules(&mut self.added_rules, &old, &new);
+        concluded
+            .edits
+            .push(Self::note_added_rules(&mut self.added_rules, &old, &new));
         concluded
             .edits
             .extend(own_facts::former_conclusions(&old, &new));
@@ -137,14 +139,6 @@ impl Ruled {
 
     /// Records a pending rule set. It takes effect as soon as every store that it reads has supplied a tree.
     pub(super) fn want(&mut self, rules: Rules, skips: bool, out: &mut Outputs) {
-        if let Some(reasoner) = &self.reasoner {
-            let whole = self.next.as_ref().map(|(text, _)| text);
-            Self::note_added_rules(
-                &mut self.added_rules,
-                whole.unwrap_or(reasoner.rules()),
-                &rules,
-            );
-        }
         // The stores that the active rule set reads are needed until the new rule set replaces it.
         self.wanted.extend(self.needed_by(&rules));
         out.push(Output::Reads(self.wanted.clone()));
@@ -152,6 +146,18 @@ impl Ruled {
         if !self.absent.is_empty() {
             self.begin_anew();
         }
+    }
+
+    /// Like [`want`](Self::want), for a text that a client has written.
+    pub(super) fn load(&mut self, rules: Rules, skips: bool, out: &mut Outputs) -> Concluded {
+        if self.next.is_none() && self.leader_has_text() {
+            self.added_rules = None;
+        }
+        let next = self.next.as_ref().map(|(text, _)| text);
+        let old = next.or(self.reasoner.as_ref().map(|reasoner| reasoner.rules()));
+        let added = old.map(|old| Self::note_added_rules(&mut self.added_rules, old, &rules));
+        self.want(rules, skips, out);
+        Concluded::of(Vec::from_iter(added), RULES_NODE.to_owned())
     }
 
     /// Lets the rules start as after a restart, from the records in the tree.
@@ -256,7 +262,10 @@ impl Ruled {
         } = self.gaps(&tree);
         self.resumes = false;
         let beginners = self.beginners(&tree, &rules);
-        let is_new_text = beginners.is_some();
+        let marks = self
+            .absent
+            .is_empty()
+            .then(|| self.note_beginning(&tree, &rules));
         let step = self.first_step(cx, now, rules, skips, beginners)?;
         let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;
@@ -285,9 +294,7 @@ impl Ruled {
         let mut edits = [missed, difference.edits()].concat();
         self.own.put_state_first(&mut edits);
         edits.extend(names);
-        if self.reacts() && self.absent.is_empty() {
-            edits.extend(self.end_beginning().filter(|_| is_new_text));
-        }
+        edits.extend(marks.into_iter().flatten());
         Some(Concluded {
             has_read: true,
             warnings,
@@ -405,7 +412,14 @@ impl Ruled {
         if !self.reads_replicas() {
             reasoner.never_catch_up();
         }
+        // The options of a function determine the order of its restored calls.
+        for (function, options) in cx.setup.functions.iter().flatten() {
+            reasoner.set_function_options(function, *options);
+        }
         reasoner.restore(nodes::records(tree));
+        if self.reacts() && self.node_begins(tree, reasoner.rules()) {
+            reasoner.hold_overdue(self.sources.time());
+        }
         nodes::braked(tree)
             .iter()
             .for_each(|halted| reasoner.halt(halted));

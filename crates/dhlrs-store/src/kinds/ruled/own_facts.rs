@@ -171,11 +171,11 @@ pub(super) fn ahead(store: &str, restored: u64) -> Option<GuardedEdit> {
     doubt(store, format!("the restore to revision {restored}"))
 }
 
-/// Like [`missed`], if a write to a source was lost because its match had ended.
+/// Like [`missed`], if a write to a source, or a call, was lost because its match had ended.
 pub(super) fn lost_write(store: &str, rule: &str) -> Option<GuardedEdit> {
     doubt(
         store,
-        format!("a write of rule {rule} during a burst or an outage"),
+        format!("a reaction of rule {rule} during a burst or an outage"),
     )
 }
 

@@ -214,8 +214,7 @@ impl Ruled {
         let step = match (happened, &mut self.reasoner) {
             (Happened::Text(rules, skips), _) => {
                 (self.file_problem, self.resumes) = (None, false);
-                self.want(rules, skips, out);
-                Step::default()
+                return self.load(rules, skips, out);
             }
             (_, None) | (Happened::Removed(_), _) => Step::default(),
             (Happened::Settled(errand, outcome), Some(reasoner)) => {
