@@ -167,7 +167,7 @@ pub(crate) struct Manner {
     pub(crate) has_records: bool,
     /// Whether the rule derives conclusions from the answers to its calls.
     pub(crate) keeps_answer: bool,
-    /// The source text of the rule.
+    /// The source text of the conditions and actions. A change of it, or of `again`, resumes a halted rule.
     pub(crate) text: Text,
 }
 
@@ -314,7 +314,7 @@ impl Agenda {
             });
             let rule = &mut self.rules[index];
             let is_stopped = rule.status.halted.is_some_and(HaltReason::is_stop);
-            if is_stopped || rule.manner.text != manner.text {
+            if is_stopped || rule.manner.text != manner.text || rule.manner.again != manner.again {
                 rule.status.halted = None;
                 rule.exempt = rule.status.due + self.outbox.counts(&manner.name).pending;
                 rule.recent.clear();
@@ -366,6 +366,7 @@ impl Agenda {
 
     /// Restores the halted status of a rule that exceeded a limit in an earlier process.
     pub(crate) fn halt(&mut self, name: &str, why: HaltReason) {
+        self.halt_heirs(name, why);
         if let Some(index) = self.by_name.get(name) {
             self.rules[*index].status.halted = Some(why);
         }

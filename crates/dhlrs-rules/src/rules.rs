@@ -69,6 +69,8 @@ pub(crate) struct Rule {
     pub(crate) per: Option<Vec<u32>>,
     /// The fields that `per` names.
     pub(crate) per_fields: Vec<Expression>,
+    /// The variables and fields that `per` names, as in the source.
+    pub(crate) per_names: BTreeSet<(Box<str>, Option<Box<str>>)>,
     pub(crate) after_ns: i64,
     /// The delay that a match takes from its facts, instead of `after_ns`.
     pub(crate) after: Option<Expression>,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Text, Timestamp};
 
 use super::{Agenda, Call, Now, Source, State, outbox::record_key};
-use crate::{Key, Record, RecordState, network::Slot};
+use crate::{HaltReason, Halted, Key, Record, RecordState, network::Slot};
 
 #[derive(Debug, Default)]
 pub(super) struct Succession {
@@ -22,6 +22,25 @@ impl Agenda {
     pub(crate) fn succeed(&mut self, former_names: BTreeMap<Text, Vec<Text>>) {
         self.succession.former_names = former_names;
         self.succession.is_first_step = true;
+        let names = self.succession.former_names.values().flatten();
+        let halts = names.filter_map(|name| Some((name.clone(), self.halt_of(name)?)));
+        for (name, why) in Vec::from_iter(halts.filter(|(_, why)| !why.is_stop())) {
+            self.halt_heirs(&name, why);
+        }
+    }
+
+    /// Halts the rules that had this name before.
+    pub(super) fn halt_heirs(&mut self, former: &str, why: HaltReason) {
+        let renamed = self.succession.former_names.iter();
+        for (rule, _) in renamed.filter(|(_, names)| names.iter().any(|name| name == former)) {
+            if let Some(index) = self.by_name.get(rule) {
+                self.rules[*index].status.halted = Some(why);
+                self.halted.push(Halted {
+                    rule: rule.clone(),
+                    why,
+                });
+            }
+        }
     }
 
     /// Whether a match that begins now can have a record under another key.

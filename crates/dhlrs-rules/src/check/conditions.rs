@@ -1,5 +1,7 @@
 //! Checks the conditions of a rule, and the options after its name.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::Text;
 
 use super::{
@@ -32,6 +34,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         salience: tree.salience.map_or(0, |(_, salience)| salience),
         per: None,
         per_fields: Vec::new(),
+        per_names: BTreeSet::new(),
         after_ns: 0,
         after: None,
         again: tree.again.is_some(),

@@ -14,6 +14,8 @@ impl Checker<'_> {
     pub(super) fn per(&self, items: &[PerItem], rule: &mut Rule) -> Checked<()> {
         let mut places = Vec::new();
         for PerItem { variable, field } in items {
+            let name = field.as_ref().map(|field| field.text.clone());
+            rule.per_names.insert((variable.text.clone(), name));
             let Some(field) = field else {
                 places.push(self.place(variable, &rule.places)? as u32);
                 continue;
@@ -68,9 +70,16 @@ impl Checker<'_> {
         } else {
             "call again"
         };
+        let mut places = rule.places.iter();
+        let has_unnamed = places.any(|place| place.name.is_none() && place.holds != Holds::Start);
+        let unnamed = if has_unnamed {
+            "; to react for each fact of a pattern without a variable, give it one, and list it too"
+        } else {
+            ""
+        };
         let message = format_args!(
             "rule {} must have `per` after its name, because {fields} can change: write `per {facts}` to react once, \
-             or `per {facts}, {fields}` to {again} at each change",
+             or `per {facts}, {fields}` to {again} at each change{unnamed}",
             rule.name
         );
         self.refuse_if_new(MistakeKind::Place, rule.at, message);

@@ -65,6 +65,7 @@ impl Reasoner {
                 )
             }
         };
+        let start = rule.conditions.first().map_or(rule.at, |first| first.at);
         Manner {
             name: rule.name.clone(),
             order,
@@ -97,7 +98,7 @@ impl Reasoner {
                 .call
                 .as_ref()
                 .is_some_and(|call| call.into.is_some()),
-            text: Text::new(self.rules.text.get(rule.at..rule.end).unwrap_or_default()),
+            text: Text::new(self.rules.text.get(start..rule.end).unwrap_or_default()),
         }
     }
 

@@ -52,7 +52,7 @@ impl Rules {
     }
 
     /// Returns the rules that cannot tell whether their matches have reacted under `old`: the new rules, except
-    /// renamed ones, and the rules that have matched a type whose name is gone.
+    /// renamed ones, the rules with another `per`, and those that have matched a type whose name is gone.
     #[doc(hidden)]
     pub fn added_since(&self, old: &Self) -> Vec<&Text> {
         let body = |rules: &Self, rule: &Rule| rules.hash(rule.at, rule.end, 1);
@@ -64,7 +64,7 @@ impl Rules {
             .rules
             .iter()
             .filter(|rule| !rule.places.iter().any(is_lost));
-        let known = BTreeSet::from_iter(known.map(|rule| rule.name.as_str()));
+        let known = BTreeSet::from_iter(known.map(|rule| (&rule.name, &rule.per_names)));
         let names = BTreeSet::from_iter(self.names());
         let gone = old
             .rules
@@ -74,7 +74,7 @@ impl Rules {
         let new = self
             .rules
             .iter()
-            .filter(|rule| !known.contains(rule.name.as_str()));
+            .filter(|rule| !known.contains(&(&rule.name, &rule.per_names)));
         let added = new.filter(|rule| !gone.contains(&body(self, rule)));
         added.map(|rule| &rule.name).collect()
     }

@@ -74,6 +74,8 @@ fn a_call_or_a_delay_with_a_changing_field_is_refused_with_both_spellings() {
             parse(&format!("{per} {rule}")).unwrap();
         }
     }
+    let error = parse("when b: Bin() Out() then call f(kg: b.kg)").unwrap_err();
+    assert!(error.to_string().contains("without a variable"), "{error}");
     for rule in [
         "when b: Bin(kg > 9) then call f(id: b.id)",
         "when o: Out() then call f(id: o.id)",

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_rules::{
-    Action, Changes, Functions, Key, Outcome, Reaction, Reasoner, Record, RecordState, Rules, Step,
+    Action, Changes, Functions, Halted, Key, Outcome, Reaction, Reasoner, Record, RecordState,
+    Rules, Step,
 };
 
 const FACTS: &str =
@@ -25,6 +26,7 @@ enum Way {
 struct Plant {
     reasoner: Reasoner,
     names: String,
+    halted: Vec<Halted>,
     records: BTreeMap<(String, Key), Record>,
     tanks: BTreeMap<&'static str, (i64, &'static str)>,
     seconds: i64,
@@ -36,6 +38,7 @@ impl Plant {
         Self {
             names: rules.follow(""),
             reasoner: Reasoner::new(rules, Functions::new()).unwrap(),
+            halted: Vec::new(),
             records: BTreeMap::new(),
             tanks: BTreeMap::new(),
             seconds: 0,
@@ -53,6 +56,9 @@ impl Plant {
         }
         self.reasoner = Reasoner::new(rules, Functions::new()).unwrap();
         self.reasoner.restore(self.records.values().cloned());
+        self.halted
+            .iter()
+            .for_each(|halted| self.reasoner.halt(halted));
         self.step();
     }
 
@@ -71,6 +77,7 @@ impl Plant {
     }
 
     fn keep(&mut self, step: Step) {
+        self.halted.extend(step.halted);
         for change in step.records {
             let (rule, key) = (change.rule, change.key);
             let place = (rule.to_string(), key);
@@ -211,6 +218,22 @@ fn a_rule_with_other_actions_or_beside_the_old_rule_inherits_nothing() {
             plant.calls(&done());
             plant.change(way, &text);
             assert_eq!(plant.calls(&done()), ["a 1"], "{way:?} {text}");
+        }
+    }
+}
+
+#[test]
+fn a_halted_rule_stays_halted_with_a_new_name_or_a_new_per() {
+    for way in [Way::Load, Way::Restart] {
+        for name in ["low", "dry"] {
+            let mut plant = Plant::new(&format!(r#"rule "low" {LOW}"#));
+            plant.reasoner.brake_at(1);
+            plant.tanks.extend([("a", (1, "")), ("b", (1, ""))]);
+            plant.step();
+            plant.reasoner.brake_at(100);
+            plant.change(way, &format!(r#"rule "{name}" per t {LOW}"#));
+            assert_eq!(plant.calls(&done()), [""; 0], "{way:?} {name}");
+            assert_eq!(plant.halted.last().unwrap().rule, name);
         }
     }
 }

@@ -149,6 +149,21 @@ fn a_renamed_rule_repeats_no_call_whenever_the_process_dies() {
     }
 }
 
+#[test]
+fn a_per_that_loses_its_field_holds_the_existing_matches() {
+    let text = |per: &str| {
+        format!(
+            r#"fact Tank(level) at "main/tanks.{{id}}" rule "low" per {per} when t: Tank() then call f(id: t.id)"#
+        )
+    };
+    let (mut site, [a]) = Site::new(["a"]);
+    site.rules(a, "desk", &text("t, t.level"));
+    site.write(a, "main", [set("tanks.t1.level", 1)], 2_000);
+    let load = Edit::set("rules".parse().unwrap(), text("t"));
+    site.write(a, "desk", [load.into()], 2_000);
+    assert_eq!((site.calls(), site.count(a, "desk", "old.low")), (1, 1));
+}
+
 const LEASE: &str = "fact Lease(end: timestamp) at \"main/leases.{id}\"\n";
 const OVER: &str =
     r#"fact Over(id) key id rule "over" when l: Lease(end < now) then emit Over(id: l.id)"#;
