@@ -36,6 +36,10 @@ fn the_leader_begins_to_react_and_holds_the_existing_matches() {
         run(&member, "wait //desk/Known.old").ok();
         run(&member, "get //shop/rules").fails(1);
         if is_loaded {
+            run(&member, "set //shop/rules.desk.text mine").ok();
+            let refused = run(&member, "rules load //desk all.rules");
+            assert!(refused.fails(3).contains("has other data"), "{refused:?}");
+            run(&member, "rm //shop/rules").ok();
             run(&member, "rules load //desk all.rules").ok();
         } else {
             drop(member);
@@ -98,7 +102,7 @@ fn reactions_over_a_replica_are_refused_without_the_option_unless_they_are_saved
     names_both(
         &node
             .dhlrs(&world, &["rules", "load", "//desk", "all.rules"])
-            .fails(2),
+            .fails(3),
     );
     node.kill();
 

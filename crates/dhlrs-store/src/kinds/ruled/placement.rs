@@ -11,7 +11,7 @@ use dhlrs_rules::{Key, Rules};
 use crate::kinds::Concluded;
 use crate::kinds::ruled::external_writes::{check_writes, rules_read};
 use crate::kinds::ruled::leadership::Leading;
-use crate::kinds::ruled::{ID_ATTRIBUTE, RuleContext, Ruled, Ruling, nodes};
+use crate::kinds::ruled::{ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, Ruling, nodes};
 use crate::serving::forward::named;
 use crate::serving::readers::{StoreCatalog, stores_behind};
 
@@ -94,6 +94,18 @@ impl Ruled {
             return Ok(Some(store.clone()));
         }
         let leader = default_leader(rules, catalog)?;
+        if let Some(store) = &leader
+            && let Some(seen) = self.sources.get(store)
+            && let Some(rules) = seen.tree.root().child(RULES_NODE)
+            && rules
+                .child(own.as_str())
+                .is_some_and(|place| place.child("leader").is_none())
+        {
+            return Err(format!(
+                "the leader of {store} would save its records at {RULES_NODE}.{own}, which has other data: move that \
+                 data, or add reacts=none to the rule store"
+            ));
+        }
         let root = cx.state.head.bag.root();
         let mut facts = rules.own_types().filter_map(|fact| root.child(fact.name()));
         if let Some(store) = &leader
