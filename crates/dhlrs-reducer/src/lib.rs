@@ -69,6 +69,7 @@ pub use kinds::total_order::{KindReducer, TotalOrder};
 pub use log::history::{Logged, Stored, Verdict};
 pub use log::knowledge::Knowledge;
 pub use log::past_paths::PastPaths;
+pub use log::step::{DeliveryStep, RESTORE_KIND, StepKind};
 pub use records::overruled::RemovedRecord;
 pub use reducer::Reducer;
 pub use test_replica::TestReplica;

@@ -11,4 +11,5 @@ pub(crate) mod past_paths;
 pub(crate) mod rank;
 pub(crate) mod recents;
 mod runs;
+pub(crate) mod step;
 pub(crate) mod tail;

@@ -14,6 +14,7 @@ use crate::fault::Fault;
 use crate::log::control::{Closed, Control};
 use crate::log::delivery::{Delivery, Parked, Waits};
 use crate::log::packed::Packed;
+use crate::log::step::{DeliveryStep, StepKind};
 use crate::log::tail::{Branch, Hand, Tail};
 use crate::tree::pages::IS_EAGER;
 use crate::tree::state_hash::{StateHash, Sum};
@@ -56,6 +57,8 @@ pub struct Reducer {
     /// The feeds that the next delivery will try to advance.
     // Invariant: sorted, without duplicates.
     pub(crate) waiting: Vec<FeedId>,
+    /// The step that limits the present delivery. `None`: a delivery applies all events that are ready.
+    pub(crate) step: Option<DeliveryStep>,
     /// Feeds whose next events depend on events that are not applied yet.
     parked: Parked,
     /// Feeds that are delayed because their next event has a future timestamp. Each entry starts with the wall time in
@@ -123,6 +126,7 @@ impl Reducer {
             tail: Tail::new(),
             hand: Hand::default(),
             waiting: Vec::new(),
+            step: None,
             parked: Parked::default(),
             held: BTreeSet::new(),
             is_rebuilt: false,
@@ -221,7 +225,10 @@ impl Reducer {
         // Fast path: usually no feed waits, and the next event can be applied immediately.
         let is_due =
             |held: &BTreeSet<(u64, FeedId)>| held.first().is_some_and(|(at, _)| *at <= now_ms);
-        let mut is_calm = !self.is_rooted && self.waiting.is_empty() && !is_due(&self.held);
+        let mut is_calm = !self.is_rooted
+            && self.step.is_none()
+            && self.waiting.is_empty()
+            && !is_due(&self.held);
         let visible = Stamp::new(now_ms.saturating_add(STAMP_AHEAD_MS_MAX), u16::MAX);
         // Cached from the previous event: the feed id, the feed's last compacted sequence number, and the feed's
         // uncompacted events.
@@ -358,7 +365,12 @@ impl Reducer {
                 _ => false,
             })
         };
-        let held = &mut self.held;
+        // A rebuilt tree must be complete before it is shown.
+        if let Some(step) = self.step.as_mut().filter(|_| self.is_rebuilt) {
+            step.kind = Some(StepKind::Bulk);
+        }
+        let mut step = self.step.as_mut().filter(|_| !self.is_rebuilt);
+        let (held, tail) = (&mut self.held, &self.tail);
         let may_enter = |feed: &FeedId, last: u64, stamp: Stamp| {
             let opened = control.feeds.get(feed);
             let closed = opened.and_then(|opened| opened.closed);
@@ -372,7 +384,11 @@ impl Reducer {
             if is_held {
                 held.insert((stamp.wall_ms().saturating_sub(STAMP_AHEAD_MS_MAX), *feed));
             }
+            let payload = || Some(&tail.get(feed)?.get(last)?.0.payload);
             !is_held
+                && step
+                    .as_mut()
+                    .is_none_or(|step| step.admits(*feed, payload(), stamp))
         };
         let mut from = std::mem::take(&mut self.waiting);
         let delivery = Delivery {

@@ -7,6 +7,7 @@ use smallvec::SmallVec;
 
 use crate::log::block::StoredEvent;
 use crate::log::packed::Packed;
+use crate::log::step::DeliveryStep;
 use crate::log::tail::{Branch, is_removal};
 use crate::{Reducer, ViewChanges};
 
@@ -33,6 +34,25 @@ impl Reducer {
         }
         came.dedup();
         self.reduce_stored(&came, records, now_ms)
+    }
+
+    /// Like [`reduce_runs`](Self::reduce_runs), but applies only one step. While the returned step
+    /// [has more](DeliveryStep::has_more), call this again without events.
+    #[doc(hidden)]
+    pub fn reduce_step(
+        &mut self,
+        runs: Vec<(Option<PackedRun>, Vec<StoredEvent>)>,
+        records: Vec<(u64, ControlRecord)>,
+        now_ms: u64,
+        step: DeliveryStep,
+    ) -> (ViewChanges, DeliveryStep) {
+        let resumed = self.waiting.clone();
+        self.step = Some(step);
+        let changes = self.reduce_runs(runs, records, now_ms);
+        let step = self.step.take().unwrap_or_default();
+        self.pack(&resumed);
+        step.paused.iter().for_each(|feed| self.try_again(*feed));
+        (changes, step)
     }
 
     /// Keeps a batch that was signed after its events were applied, instead of these events. Does nothing unless its last

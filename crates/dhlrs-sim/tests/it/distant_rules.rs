@@ -180,6 +180,55 @@ fn each_match_that_came_and_went_offline_calls() {
 }
 
 #[test]
+fn writes_that_arrive_before_their_causes_are_seen_one_by_one() {
+    for last in ["far", "third"] {
+        let mut pair = Pair::replicated();
+        let third = pair.cluster.add_node("third/p");
+        pair.add_replica(third);
+        pair.cluster.connect(third, pair.far);
+        pair.add_rules(pair.near, "desk", SHIP, "here");
+        let wire = pair.connect();
+        pair.order("lost", 1);
+        let path = "orders.lost".parse().unwrap();
+        pair.write(Edit::Remove { path });
+        pair.cluster.run_for(10_000);
+        pair.cluster.cut(wire);
+        let at_third = |pair: &mut Pair, id: &str, total: i64| {
+            pair.cluster.run_for(5_000);
+            let edit = set(&format!("orders.{id}.total"), total);
+            pair.cluster.write(third, "third/p/shop", vec![edit], 5_000);
+            pair.cluster.run_for(5_000);
+        };
+        // Each writer has seen the writes of the other.
+        pair.restore(vec![Edit::set("orders.lost.total".parse().unwrap(), 1)]);
+        at_third(&mut pair, "new", 1);
+        at_third(&mut pair, "short", 1);
+        at_third(&mut pair, "short", 0);
+        pair.order("brief", 1);
+        pair.order("brief", 0);
+        if last == "third" {
+            at_third(&mut pair, "idle", 0);
+        }
+        pair.cluster.heal(wire);
+        assert_eq!(pair.called(), ["brief", "lost", "new", "short"], "{last}");
+        let revision = |pair: &Pair| {
+            pair.cluster
+                .published(pair.near, "shop")
+                .unwrap()
+                .revision()
+        };
+        let before = revision(&pair);
+        pair.cluster.crash(pair.near, Loss::Process);
+        pair.cluster.restart(pair.near);
+        assert_eq!(
+            (pair.called().len(), revision(&pair)),
+            (4, before),
+            "{last}"
+        );
+    }
+}
+
+#[test]
 fn a_new_replica_calls_for_short_matches_only_from_its_start_on() {
     let mut pair = Pair::new();
     pair.add_replica(pair.far);

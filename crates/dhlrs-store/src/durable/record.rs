@@ -270,7 +270,7 @@ pub(crate) enum Merged {
         Vec<u8>,
     ),
     /// Only this many of the received events are applied to the tree now. The following records of the commit group
-    /// apply the rest.
+    /// apply the rest. Only earlier releases write this part.
     Step { events: u32 },
     /// From this record on, the writers' contributions (shares) to a value are merged by the built-in functions and the
     /// listed functions.
@@ -287,6 +287,9 @@ pub(crate) enum Merged {
     DraftsArrived(Vec<DraftId>),
     /// The events that this record applies are those of a restore to which rules must not react.
     Restore,
+    /// The reducer applies only one step of the events that are ready. A transaction that was written at or after this
+    /// wall-clock time in ms is a step of its own.
+    Stepwise { single_from_ms: u64 },
 }
 
 /// The end of a feed that this replica wrote and has abandoned.

@@ -6,10 +6,11 @@ use std::collections::VecDeque;
 use dhlrs_bag::{Changes, Meta};
 use dhlrs_clock::Time;
 use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRun};
+use dhlrs_reducer::{DeliveryStep, StepKind};
 use dhlrs_wire::{DraftCause, RESTORED_WITHOUT_REACTIONS};
 
 use crate::durable::record::{Left, Merged, Record};
-use crate::kinds::replicated::merging::{Incoming, StepKind};
+use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::{Output, Outputs};
@@ -260,21 +261,26 @@ proof.number()
         incoming: &mut Incoming,
     ) {
         let is_read = cx.readers.is_read(&cx.state.config.name);
-        let steps = incoming.steps(if is_read {
+        if parts.is_empty() || !is_read && !incoming.has_restore() {
+            return self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
+        }
+        let single_from_ms = if is_read {
             self.history_until_ms()
         } else {
             u64::MAX
-        });
-        let has_only_runs = parts.len() == incoming.runs.len() && incoming.cuts.is_empty();
-        if !has_only_runs || steps.is_empty() {
-            return self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
-        }
-        let is_split = steps.len() > 1;
-        for (events, kind) in steps {
-            parts.extend(is_split.then_some(Merged::Step { events }));
-            parts.extend((kind == StepKind::Restore).then_some(Merged::Restore));
-            (incoming.step, incoming.step_kind) = (is_split.then_some(events), kind);
-            self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
+        };
+        loop {
+            parts.push(Merged::Stepwise { single_from_ms });
+            incoming.single_from_ms = Some(single_from_ms);
+            self.reduce(cx, now, std::mem::take(parts), std::mem::take(incoming));
+            if !self
+                .replica
+                .last_step
+                .as_ref()
+                .is_some_and(DeliveryStep::has_more)
+            {
+                return;
+            }
         }
     }
 
@@ -295,22 +301,26 @@ proof.number()
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
-        parts: Vec<Merged>,
+        mut parts: Vec<Merged>,
         incoming: Incoming,
     ) {
-        let is_history = incoming.step_kind != StepKind::Single && self.history_until_ms() > 0;
-        let reason =
-            (incoming.step_kind == StepKind::Restore).then_some(RESTORED_WITHOUT_REACTIONS);
+        let has_history = self.history_until_ms() > 0;
+        // Only the step shows whether it is a restore, whose trees mirrors need.
+        let possible = incoming.single_from_ms.map(|_| RESTORED_WITHOUT_REACTIONS);
         let replica = &mut self.replica;
         let released = parts.is_empty();
         let held_before = replica.reducer.held_until_ms();
-        let before = cx.committer.tree_before(&cx.state.head, reason);
+        let before = cx.committer.tree_before(&cx.state.head, possible);
         let next = cx.state.head.next_revision();
         let (now_ms, drafts) = (reduced_at(now), replica.drafts.len());
         let mut runs = incoming.runs.iter();
         self.has_withdrawn |= runs.any(|new| replica.begins_with_copy(new));
         let (list, lost) = replica.take_in(incoming, now_ms, &mut cx.state.head.bag, next);
         self.has_withdrawn |= replica.drafts.len() > drafts;
+        let kind = replica.last_step.as_ref().and_then(|step| step.kind);
+        let is_history = has_history && kind != Some(StepKind::Single);
+        let reason = possible.filter(|_| kind == Some(StepKind::Restore));
+        parts.extend(reason.map(|_| Merged::Restore));
         // Events that were delayed for having a future timestamp may be applied without a visible change. Log that step
         // too, or a replay would delay the events again.
         if released && list.is_empty() && replica.reducer.held_until_ms() == held_before {

@@ -2,26 +2,12 @@
 
 use dhlrs_bag::{Bag, Change};
 use dhlrs_feed::{Accepted, ControlRecord, FeedClosed, FeedCut, NewRun, Payload, SignedRecord};
+use dhlrs_reducer::{DeliveryStep, RESTORE_KIND};
 use dhlrs_trigger::Lost;
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::Left;
 use crate::kinds::replicated::replica::Replica;
-
-/// The kind of the event that ends each transaction of a restore to which rules must not react.
-pub(super) const RESTORE_KIND: &str = "bag.restore";
-
-/// The transactions that share a revision.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum StepKind {
-    /// Any number of transactions, whose intermediate states no rule sees.
-    #[default]
-    Bulk,
-    /// One transaction.
-    Single,
-    /// The transactions of a restore.
-    Restore,
-}
 
 /// Data that is merged together, in the order of these fields.
 #[derive(Debug, Default)]
@@ -38,7 +24,8 @@ pub(crate) struct Incoming {
     pub(crate) closed: Vec<FeedClosed>,
     /// The number of events to apply now. `None`: all events.
     pub(crate) step: Option<u32>,
-    pub(crate) step_kind: StepKind,
+    /// The field of [`Merged::Stepwise`](crate::durable::record::Merged::Stepwise). `None`: all ready events are applied.
+    pub(crate) single_from_ms: Option<u64>,
     /// The fields of [`Merged::Policies`](crate::durable::record::Merged::Policies). `None`: the merge functions are
     /// unchanged.
     pub(crate) policies: Option<(Vec<String>, bool)>,
@@ -64,26 +51,10 @@ impl Incoming {
         self.closed.extend(accepted.closed);
     }
 
-    /// Splits the received events into steps, and returns each step's event count. A transaction that was written at
-    /// or after `single_from_ms` gets its own step.
-    pub(crate) fn steps(&self, single_from_ms: u64) -> Vec<(u32, StepKind)> {
-        let (mut steps, mut count) = (Vec::new(), 0);
-        for (event, _) in self.runs.iter().flat_map(|new| &new.events) {
-            count += 1;
-            let kind = match &event.payload {
-                _ if event.following > 0 => continue,
-                Payload::Other { kind, .. } if kind.as_str() == RESTORE_KIND => StepKind::Restore,
-                _ if event.stamp.wall_ms() >= single_from_ms => StepKind::Single,
-                _ => StepKind::Bulk,
-            };
-            let events = std::mem::take(&mut count);
-            match steps.last_mut() {
-                Some((all, last)) if *last == kind && kind != StepKind::Single => *all += events,
-                _ => steps.push((events, kind)),
-            }
-        }
-        steps.extend((count > 0).then_some((count, StepKind::Bulk)));
-        steps
+    /// Whether the received events include a part of a restore.
+    pub(crate) fn has_restore(&self) -> bool {
+        let mut events = self.runs.iter().flat_map(|new| &new.events);
+        events.any(|(event, _)| matches!(&event.payload, Payload::Other { kind, .. } if kind.as_str() == RESTORE_KIND))
     }
 }
 
@@ -145,7 +116,14 @@ impl Replica {
                 self.promised.remove(author);
             }
         }
-        let changes = self.reducer.reduce_runs(runs, records, now_ms);
+        let changes;
+        (changes, self.last_step) = match incoming.single_from_ms.map(DeliveryStep::new) {
+            Some(step) => {
+                let (changes, step) = self.reducer.reduce_step(runs, records, now_ms, step);
+                (changes, Some(step))
+            }
+            None => (self.reducer.reduce_runs(runs, records, now_ms), None),
+        };
         list.extend(self.show(&changes, bag, revision, &mut lost));
         if !incoming.closed.is_empty() {
             for closed in &incoming.closed {

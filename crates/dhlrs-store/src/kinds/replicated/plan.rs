@@ -10,7 +10,6 @@ use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind, WritePurpose};
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
-use crate::kinds::replicated::merging::RESTORE_KIND;
 use crate::kinds::replicated::policy_bags::check_new_bags;
 use crate::kinds::replicated::removals::{begins_rewrite, later_events, settling_events};
 use crate::kinds::replicated::replica::Replica;
@@ -159,7 +158,7 @@ impl Planner<'_> {
         transactions.extend(later_events(later)?);
         let mut transactions = below(capability, transactions);
         if WritePurpose::of(self.intent.reason.as_deref()) == WritePurpose::QuietRestore {
-            let (kind, bytes) = (RESTORE_KIND.into(), Vec::new());
+            let (kind, bytes) = (dhlrs_reducer::RESTORE_KIND.into(), Vec::new());
             let mark = Payload::Other { kind, bytes };
             // Only a grant for the whole store may suppress the reactions at other replicas.
             let grants = [capability, last_capability, replica.capability()];

@@ -89,6 +89,8 @@ pub(crate) struct Replica {
     /// Events that are stored but not yet applied to the tree. The next [steps](Merged::Step) apply them. The queue is
     /// empty at the end of each commit group.
     pub(crate) unreduced: VecDeque<(Event, EventId)>,
+    /// The step that the last merge has applied. `None`: it has applied all events that were ready.
+    pub(crate) last_step: Option<dhlrs_reducer::DeliveryStep>,
     /// This process's state for writing shares. `None`: the next write generates a new tag.
     pub(crate) share_writer: Option<ShareWriter>,
     /// The names of the program's merge functions that were in use when readers last saw merged values. `None`: readers
@@ -214,6 +216,7 @@ impl Replica {
             named_control: 0,
             arriving: Vec::new(),
             unreduced: VecDeque::new(),
+            last_step: None,
             share_writer: None,
             merged_by: None,
             facts: LocalFacts::default(),
@@ -476,6 +479,7 @@ impl Replica {
             }
             Merged::Step { events } => incoming.step = Some(events),
             Merged::Restore => {}
+            Merged::Stepwise { single_from_ms } => incoming.single_from_ms = Some(single_from_ms),
             Merged::Policies {
                 names,
                 shows_again: again,

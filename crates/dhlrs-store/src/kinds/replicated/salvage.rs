@@ -315,6 +315,7 @@ impl Salvage {
                 | Merged::Piece { .. }
                 | Merged::Step { .. }
                 | Merged::Restore
+                | Merged::Stepwise { .. }
                 | Merged::Policies { .. }
                 | Merged::StaleShares { .. }
                 | Merged::Mark(_) => {}
