@@ -16,6 +16,8 @@ const ANSWER_CHARACTERS_MAX = 256 << 10;
 const ERROR_CHARACTERS_MAX = 1_000;
 /** A node answers a poll within 2 s. */
 const REQUEST_MS_MAX = 10_000;
+/** The time without an answer from any node after which a warning is printed. */
+const QUIET_MS = 5_000;
 const BACKOFF = { firstMs: 100, msMax: 1_000 };
 /** The requests that try to deliver one outcome. */
 const REPORTS_MAX = 60;
@@ -29,6 +31,8 @@ export class CallWorker {
   /** @type {Set<Promise<string>>} The jobs whose handler runs. */
   #jobs = new Set();
   #refused = new AbortController();
+  #hasPolled = false;
+  #warnAtMs = performance.now() + QUIET_MS;
 
   /**
    * @param {Pick<Nodes, "all" | "parse" | "user">} nodes
@@ -61,12 +65,16 @@ export class CallWorker {
         const poll = { worker: this.#id, at_once: isStopping ? 0 : this.#atOnce, running: [...running] };
         for (const { id, call } of (await this.#post(http, this.#url, JSON.stringify(poll))).attempts) {
           running.add(id);
-          this.#attempt(http, id, decode(call)).finally(() => running.delete(id));
+          this.#attempt(http, id, call).finally(() => running.delete(id));
         }
         failures = 0;
+        this.#hasPolled = true;
+        this.#warnAtMs = performance.now() + QUIET_MS;
       } catch (error) {
-        if (!mayPass(error)) this.#refused.abort(error);
-        else if (failures === 0) warn(`a worker cannot fetch calls, and keeps trying: ${error}`);
+        // A 404 after a success may come from a proxy, or a member, during a deployment.
+        const isPassing = mayPass(error) || (this.#hasPolled && error instanceof DhlrsError && ![400, 401, 403].includes(error.status ?? 0));
+        if (!isPassing) this.#refused.abort(error);
+        else if (performance.now() >= this.#warnAtMs) warn(`a worker cannot fetch calls, and keeps trying: ${error}`);
         await backOff(failures++, BACKOFF);
       }
     }
@@ -98,7 +106,7 @@ export class CallWorker {
     const [{ key }, handler] = [call, this.#handler];
     let result;
     try {
-      result = await handler(call);
+      result = await handler(decode(call));
     } catch (error) {
       console.warn(`dhlrs: the call ${key} has failed:`, error);
       const why = (error instanceof Error || typeof error === "string" ? String(error) : "the handler has thrown").slice(0, ERROR_CHARACTERS_MAX);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Decimal, GiveUp, connect } from "../src/index.js";
-import { TestNode, warningsOf } from "./node.js";
+import { TestNode, mockServer, warningsOf } from "./node.js";
 
 const RULES = `fact Job(n) at "main/jobs.{id}"
 fact Done(id, value) key id
@@ -58,6 +58,12 @@ test("a worker runs atOnce jobs, and finishes them after its signal", LIMIT, asy
   }, { atOnce: 3, signal: stop.signal });
   assert.equal(begun, 3);
   await until(jobs, "pending.run", (pending) => Object.keys(pending).length === 2);
+});
+
+test("after a successful poll, a 404 passes and a 403 ends the worker", LIMIT, async (t) => {
+  const statuses = [200, 404, 200, 403];
+  const url = await mockServer(t, (_, response) => response.writeHead(statuses.shift() ?? 200).end('{"attempts":[]}'));
+  await assert.rejects(connect(url).store("jobs").work("run", () => {}), { status: 403 });
 });
 
 test("a refusal ends the worker", LIMIT, async (t) => {

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 
+import httpx
 from serving import WAIT_S_MAX, Node, cluster, wait_until
 
 import dhlrs
@@ -215,6 +216,30 @@ class Jobs(Case):
         wait_until(lambda: len(keys) == 2, "second attempt")
         self.assertEqual(keys[0], keys[1])
 
+    def test_a_heartbeat_needs_no_free_stream(self):
+        self.serve("--streams-max", "1")
+        watch = self.main.watch("jobs")
+        next(watch)
+        for running, status in ([], 503), (["attempt"], 200):
+            poll = {"worker": "w", "at_once": 1, "running": running}
+            answer = httpx.post(f"{self.node.url}/v2/rules/jobs/work/run", json=poll, trust_env=False)
+            self.assertEqual(answer.status_code, status)
+
+    def test_a_worker_outlasts_a_node_that_lacks_its_store_for_a_while(self):
+        self.serve()
+        self.work(lambda _: "done")
+        self.main.set("jobs.first.n", 1)
+        wait_until(lambda: self.jobs.get("Done.first"), "first answer")
+        self.node.kill()
+        with Node() as other:
+            other.kill()
+            other.url = self.node.url
+            other.start()
+            time.sleep(1.5)
+        self.node.start()
+        self.main.set("jobs.a.n", 1)
+        wait_until(lambda: self.jobs.get("Done.a.value") == "done", "answer")
+
     def test_a_refusal_ends_the_worker(self):
         self.serve("--function", "run=true")
         for store, kind in ((self.main, "no_store"), (self.jobs, "invalid")):
@@ -233,6 +258,10 @@ class Jobs(Case):
                 return self.status()["reacts"]
 
         wait_until(lambda: any(map(reacts, members)), "leader")
+        follower = next(member for member in members if not reacts(member))
+        poll = {"worker": "w", "at_once": 1, "running": []}
+        refusal = httpx.post(f"{follower.url}/v2/rules/jobs/work/run", json=poll, trust_env=False)
+        self.assertEqual(refusal.status_code, 503)
         self.work(lambda call: done.add(call["id"]), at_once=2)
         main.set("jobs.before.n", 1)
         wait_until(lambda: "before" in done, "first job")

@@ -6,8 +6,10 @@ The node decides on retries. Each poll is also the heartbeat of the attempts tha
 import asyncio
 import inspect
 import logging
+import math
 import secrets
 import threading
+import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -26,6 +28,8 @@ _ERROR_CHARACTERS_MAX = 1_000
 _REQUEST_S_MAX = 10.0
 """A node answers a poll within 2 s."""
 _PAUSE_S = 0.5
+_QUIET_S = 5.0
+"""The time without an answer from any node after which a warning is logged."""
 _REPORTS_MAX = 60
 """The requests that try to deliver one outcome."""
 
@@ -43,6 +47,8 @@ class Worker:
         self._threads = ThreadPoolExecutor(at_once, "dhlrs-work")
         self._tasks = asyncio.TaskGroup()
         self._refusal: Error | None = None
+        self._has_polled = False
+        self._warn_at_s = time.monotonic() + _QUIET_S
 
     async def run(self, driver: AsyncDriver, nodes: Sequence[str]) -> None:
         """Polls each node, because only the leader of a cluster has calls."""
@@ -57,7 +63,7 @@ class Worker:
 
     async def _poll(self, driver: AsyncDriver, node: str) -> None:
         running: set[str] = set()
-        is_failing = is_last = False
+        is_last = False
         while not is_last:
             is_stopping = bool(self._refusal or (self._stop and self._stop.is_set()))
             is_last = is_stopping and not running
@@ -66,14 +72,15 @@ class Worker:
             try:
                 answer = await _post(driver, node, self._url, body_of(poll))
             except Error as error:
-                if not _may_pass(error):
+                # A 404 after a success may come from a proxy, or a member, during a deployment.
+                if error.status in (400, 401, 403) or not (self._has_polled or _may_pass(error)):
                     self._refusal = error
-                elif not is_failing:
+                elif time.monotonic() >= self._warn_at_s:
+                    self._warn_at_s = math.inf
                     _log.warning("a worker cannot fetch calls, and keeps trying: %s", error)
-                is_failing = True
                 await asyncio.sleep(_PAUSE_S)
                 continue
-            is_failing = False
+            self._has_polled, self._warn_at_s = True, time.monotonic() + _QUIET_S
             for attempt in answer["attempts"]:
                 running.add(attempt["id"])
                 self._tasks.create_task(self._attempt(driver, node, attempt, running))
@@ -83,7 +90,7 @@ class Worker:
     ) -> None:
         try:
             async with self._slots:
-                outcome = await self._outcome(decode(attempt["call"]))
+                outcome = await self._outcome(attempt["call"])
             if not await _report(driver, node, f"{self._url}/{attempt['id']}", outcome):
                 key = attempt["call"]["key"]
                 _log.warning("the node has not taken the outcome of %s, and may repeat it", key)
@@ -93,6 +100,7 @@ class Worker:
     async def _outcome(self, call: dict[str, Any]) -> bytes:
         key = call["key"]
         try:
+            call = decode(call)
             if inspect.iscoroutinefunction(self._handler):
                 result: object = self._handler(call)
             else:

@@ -57,7 +57,8 @@ pub(crate) async fn execute(
             Report::GiveUp(why) => Outcome::Refused { why: why.into() },
         };
         let settle = |reply| WorkRequest::Settle(attempt.to_string(), outcome, reply);
-        let is_accepted = api.node.ask_for_worker((store, function), settle).await?;
+        let answer = api.node.ask_for_worker((store, function), settle).await?;
+        let is_accepted = answer.map_err(dhlrs_node::Error::from)?;
         format!(r#"{{"accepted":{is_accepted}}}"#)
     } else {
         let poll: WorkerPoll = serde_json::from_str(&body).map_err(Failure::bad_input)?;
@@ -67,7 +68,12 @@ pub(crate) async fn execute(
                 FunctionOptions::AT_ONCE_MAX
             )));
         }
-        let _slot = reserve(&api.places, &api.options, request)?;
+        // Event streams must not displace the heartbeat of a running job.
+        let _slot = poll
+            .running
+            .is_empty()
+            .then(|| reserve(&api.places, &api.options, request))
+            .transpose()?;
         let fetch = |reply| WorkRequest::Poll(poll, reply);
         let answer = api.node.ask_for_worker((store, function), fetch).await?;
         let attempts = answer.map_err(dhlrs_node::Error::from)?.into_iter();

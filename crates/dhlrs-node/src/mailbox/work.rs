@@ -37,5 +37,5 @@ pub enum WorkRequest {
     /// Waits a short time for calls. If its receiver is dropped, all attempts of the worker fail.
     Poll(WorkerPoll, PollReply),
     /// The id and the outcome of an attempt. The answer is whether the attempt was still running.
-    Settle(String, Outcome, oneshot::Sender<bool>),
+    Settle(String, Outcome, oneshot::Sender<Result<bool, Refusal>>),
 }

@@ -451,6 +451,7 @@ fn wire_driver(
         resolvers: ResolverTasks::new(take(&mut builder.code)),
         functions: FunctionTasks::new(take(&mut builder.functions)),
         desks: BTreeMap::new(),
+        late_successes: Default::default(),
         worker_functions: take(&mut builder.worker_functions),
         state: State::new(),
         watchdog: Watchdog::start(shared.turn_times.clone()).map_err(|error| {

@@ -4,7 +4,6 @@
 //! store, which can still cancel it, let it expire, or leave it to the next leader.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::hash::{BuildHasher, RandomState};
 
 use dhlrs_rules::Outcome;
 use dhlrs_store::{ErrandId, Workers};
@@ -17,6 +16,8 @@ const POLL_MS: u64 = 2_000;
 const WORKER_SILENCE_MS_MAX: u64 = 30_000;
 /// The time in ms after which a call that no worker has fetched goes back to its store.
 const OFFER_MS_MAX: u64 = 1_000;
+/// The size of calls in bytes from which the answer to a poll takes no further call.
+const POLL_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Default)]
 pub(crate) struct Desk {
@@ -54,10 +55,7 @@ struct Attempt {
 }
 
 impl Desk {
-    pub(super) fn offer(&mut self, at_ms: u64, errand: ErrandId, call: String) {
-        // The id is random, so that an outcome from before a restart fits no attempt.
-        let id = format!("{:016x}", RandomState::new().hash_one(errand));
-        let attempt = WorkerAttempt { id, call };
+    pub(super) fn offer(&mut self, at_ms: u64, errand: ErrandId, attempt: WorkerAttempt) {
         self.offers.push_back(Offer {
             errand,
             attempt,
@@ -153,12 +151,12 @@ impl Desk {
             let Some(worker) = free.min_by_key(|worker| worker.attempts.len()) else {
                 return;
             };
-            let count = self
-                .offers
-                .len()
-                .min(worker.at_once - worker.attempts.len());
-            let mut attempts = Vec::new();
-            for offer in self.offers.drain(..count) {
+            let (mut attempts, mut bytes) = (Vec::new(), 0);
+            while worker.attempts.len() < worker.at_once
+                && bytes < POLL_BYTES_MAX
+                && let Some(offer) = self.offers.pop_front()
+            {
+                bytes += offer.attempt.call.len();
                 let (errand, began_ms) = (Some(offer.errand), now_ms);
                 worker
                     .attempts

@@ -10,7 +10,7 @@ use dhlrs_engine::{CallId, Engine, MemberInput};
 use dhlrs_engine::{Input, Output, Turn};
 use dhlrs_link::{LinkId, LinkInput, Side};
 use dhlrs_path::StoreName;
-use dhlrs_rules::FunctionOptions;
+use dhlrs_rules::{FunctionOptions, Outcome};
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
@@ -75,6 +75,8 @@ pub(crate) struct Driver {
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,
     pub(crate) desks: BTreeMap<DeskName, Desk>,
+    /// The desk, the id and the outcome of attempts that succeeded after they had ended, the newest first.
+    pub(crate) late_successes: VecDeque<(DeskName, String, Outcome)>,
     /// The options of functions whose calls workers fetch.
     pub(crate) worker_functions: BTreeMap<String, FunctionOptions>,
     pub(crate) state: State,

@@ -220,9 +220,7 @@ impl Driver {
                 if self.functions.has(&function) {
                     self.functions.start((store, errand), function, call);
                 } else {
-                    let now_ms = self.clock.now().monotonic_ms;
-                    self.desk((store, function))
-                        .offer(now_ms, errand, call.to_json());
+                    self.offer_call((store, function), errand, &call);
                 }
             }
             Output::Log { store, line } => self.state.log.line(store.as_str(), &line),

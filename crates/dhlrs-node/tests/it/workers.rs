@@ -53,11 +53,26 @@ impl Worker {
     }
 
     async fn finish(&self, attempt: &WorkerAttempt) -> bool {
-        let outcome = Outcome::Answered {
-            answer: "null".into(),
-        };
+        self.settle(
+            attempt,
+            Outcome::Answered {
+                answer: "null".into(),
+            },
+        )
+        .await
+    }
+
+    async fn fail(&self, attempt: &WorkerAttempt) {
+        assert!(
+            self.settle(attempt, Outcome::NoAnswer { why: "bad".into() })
+                .await
+        );
+    }
+
+    async fn settle(&self, attempt: &WorkerAttempt, outcome: Outcome) -> bool {
         self.ask(|reply| WorkRequest::Settle(attempt.id.clone(), outcome, reply))
             .await
+            .unwrap()
     }
 
     async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> WorkRequest) -> T {
@@ -175,4 +190,47 @@ async fn a_timeout_passes_the_call_to_a_worker_that_is_not_hung() {
         first.call
     );
     assert!(!hung.finish(&first).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_success_prevents_a_further_attempt() {
+    let mesh = Mesh::default();
+    let node = with_job(&mesh, FunctionOptions::new()).await;
+    let blocked = Worker::new(&node, "a");
+    let attempt = blocked.fetch().await.unwrap();
+    sleep(Duration::from_secs(40)).await;
+    assert!(!blocked.finish(&attempt).await);
+    assert!(blocked.fetch().await.is_none());
+    let jobs = node.store("jobs").await.unwrap();
+    assert!(jobs.get("fired.run.#0").await.unwrap().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn days_without_a_worker_use_up_no_retry() {
+    let mesh = Mesh::default();
+    let node = with_job(&mesh, FunctionOptions::new()).await;
+    let worker = Worker::new(&node, "a");
+    worker.fail(&worker.fetch().await.unwrap()).await;
+    sleep(Duration::from_hours(25)).await;
+    worker.fail(&worker.fetch().await.unwrap()).await;
+    assert!(worker.fetch().await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_jobs_do_not_pause_the_others() {
+    let mesh = Mesh::default();
+    let node = with_job(&mesh, FunctionOptions::new()).await;
+    let (main, worker) = (node.store("main").await.unwrap(), Worker::new(&node, "a"));
+    for n in 0..20 {
+        main.set(format!("jobs.j{n}.n"), n).await.unwrap();
+    }
+    let began = Instant::now();
+    for _ in 0..20 {
+        worker.fail(&worker.fetch().await.unwrap()).await;
+    }
+    assert!(
+        began.elapsed() < Duration::from_secs(1),
+        "{:?}",
+        began.elapsed()
+    );
 }

@@ -327,8 +327,10 @@ impl Outbox {
         });
         let mut entry = self.leave(key)?;
         let since = entry.failing.take().map(|(since, _)| since);
-        // Only first attempts count. Otherwise a few calls that always fail would keep pausing their function.
-        if since.is_none() {
+        let is_fetched = self.options(&entry.call.function).is_fetched();
+        // Only first attempts count. Otherwise a few calls that always fail would keep pausing their function. Workers
+        // set their own rate.
+        if since.is_none() && !is_fetched {
             let trouble = self.troubled.entry(entry.call.function.clone());
             let trouble = trouble.or_default();
             trouble.failures = trouble.failures.saturating_add(1);
@@ -342,8 +344,15 @@ impl Outbox {
         entry.turn.tries = entry.turn.tries.saturating_add(1);
         entry.pause_ns = (2 * entry.pause_ns).clamp(SECOND_NS, pause_ns_max);
         entry.place = CallStage::Retry(time.saturating_add(entry.pause_ns.max(asked_ns)));
+        // Only backoffs count as failing time, not the wait for a worker.
+        let backoffs_ns = i64::from(entry.turn.tries).saturating_mul(PAUSE_NS_MAX);
+        let earliest = if is_fetched {
+            time.saturating_sub(backoffs_ns)
+        } else {
+            i64::MIN
+        };
         self.enter(key, entry);
-        since
+        since.map(|since| since.max(earliest))
     }
 
     pub(super) fn remove(&mut self, key: Key) -> Option<Call> {

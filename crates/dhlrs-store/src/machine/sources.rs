@@ -195,6 +195,12 @@ impl Store {
         self.setup.functions = Some(functions.clone());
     }
 
+    /// Whether this process executes the reactions of the store's rules. `None`: the store has no rules.
+    #[must_use]
+    pub fn takes_workers(&self) -> Option<bool> {
+        self.kind.rules().map(Ruled::takes_workers)
+    }
+
     /// Records the workers of a function that the process does not define. The rules act on it at the next input.
     pub fn set_workers(&mut self, function: &str, workers: Workers) {
         self.setup.workers.insert(function.to_owned(), workers);

@@ -69,11 +69,12 @@ fn work_allows_the_calls_of_its_functions_and_nothing_else() {
 #[test]
 fn a_key_is_refused_the_right_work() {
     let world = World::new();
-    let node = world.serve(&words("--data d --access keys"));
-    let key = super::user().key().to_string();
-    let added = node.dhlrs(&world, &["access", "add", &key, "work", "jobs/mail"]);
+    world.file("keys", format!("{} work jobs/mail\n", super::user().key()));
+    let served = world.dhlrs(&words(
+        "serve --data d --access keys --listen ws://127.0.0.1:0",
+    ));
     assert!(
-        added.code != 0 && added.err.contains("workers use HTTP"),
-        "{added:?}"
+        served.code != 0 && served.err.contains("workers use HTTP"),
+        "{served:?}"
     );
 }
