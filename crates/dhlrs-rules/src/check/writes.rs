@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dhlrs_bag::{Timestamp, Value};
+
 use super::Checker;
 use crate::{
-    FactType, MistakeKind, Origin,
-    expression::{Expression, Field},
+    FactType, Functions, MistakeKind, Origin,
+    expression::{Expression, Field, Scope},
     rules::{Action, Drops, Rule, Select, Test, Then},
-    syntax::Comparison::{AtLeast, AtMost, Equal, Greater, Less},
+    syntax::Comparison::{AtLeast, AtMost, Equal, Greater, Less, Unequal},
 };
 
 /// Sets the [`Drops`] of each rule, and refuses a new rule whose write depends on what it writes.
@@ -34,7 +36,8 @@ pub(super) fn check(checker: &mut Checker<'_>, rules: &mut [Rule]) {
                 let fact = &types[field.table as usize];
                 let message = format!(
                     "rule {} writes {}.{} to a source store, and this write depends on that field, so a burst or a crash \
-                     would change the result; keep the value in own facts: a type with a `key` and no `at`",
+                     would change the result; keep the value in own facts: a type with a `key` and no `at`; or end the match \
+                     in the same rule, as `set o.state = \"sent\"` does for `Order(state == \"paid\")`",
                     rule.name, fact.name, fact.fields[field.index as usize].name
                 );
                 checker.refuse_if_new(MistakeKind::Place, rule.at, message);
@@ -105,7 +108,8 @@ impl<'a> Writes<'a> {
 
     /// Returns the fields that the written values use, or that compete in a comparison, also by way of conclusions.
     fn inputs(&self, rules: &[Rule], emitters: &BTreeMap<usize, Vec<usize>>) -> Vec<Field> {
-        let mut inputs = Vec::from_iter(self.values.values().flat_map(|value| fields(value)));
+        let values = self.values.values().filter(|value| !self.is_repair(value));
+        let mut inputs = Vec::from_iter(values.flat_map(|value| fields(value)));
         let (mut open, mut known) = (vec![self.rule], BTreeSet::new());
         while let Some(rule) = open.pop() {
             if let Then::Emit(rows) = &rule.then {
@@ -143,15 +147,32 @@ impl<'a> Writes<'a> {
             })
     }
 
-    /// Whether a test reads a state that the rule sets: a field that gets a constant, or that must equal a constant.
+    /// Whether a test is false for the written constants, or requires a constant in a field that the rule computes.
     fn falsify(&self, test: &Expression) -> bool {
-        match (test, fields(test).as_slice()) {
+        let after = test.map(&|part| match part {
+            Expression::Field(field) => self.value(*field).filter(|new| is_constant(new)).cloned(),
+            _ => None,
+        });
+        match (test, fields(&after).as_slice()) {
             (Expression::All(tests), _) => tests.iter().any(|test| self.falsify(test)),
             (Expression::Compare(Equal, _), [field]) => self.value(*field).is_some(),
-            (_, fields) => fields
-                .iter()
-                .any(|field| self.value(*field).is_some() && !self.computes(*field)),
+            _ => is_constant(&after) && !after.is_true(&NoFacts(Functions::new())),
         }
+    }
+
+    /// Whether a written value repairs its own fact, as in `User(email != lower(email))`.
+    fn is_repair(&self, value: &Expression) -> bool {
+        let mut tests = self.rule.conditions.iter().flat_map(|own| tests(&own.what));
+        tests.any(|test| match test {
+            Expression::Compare(Unequal, sides)
+                if let [Expression::Field(field), new] = &**sides =>
+            {
+                new == value
+                    && self.value(*field) == Some(value)
+                    && fields(value).iter().all(|read| read.place == field.place)
+            }
+            _ => false,
+        })
     }
 
     /// Whether another writer can end a match only by overwriting or removing the rule's target.
@@ -180,6 +201,34 @@ fn address(types: &[FactType], fact: usize, index: usize) -> Option<String> {
         return None;
     };
     Some(format!("{}/{} {path}", source.store, source.pattern))
+}
+
+fn is_constant(expression: &Expression) -> bool {
+    !expression.any(&|part| {
+        matches!(
+            part,
+            Expression::Field(_) | Expression::Now | Expression::Pure(..)
+        )
+    })
+}
+
+/// The scope of a constant expression.
+struct NoFacts(Functions);
+
+impl Scope for NoFacts {
+    fn field(&self, _: Field) -> &Value {
+        &Value::Null
+    }
+
+    fn now(&self) -> Timestamp {
+        Timestamp::MIN
+    }
+
+    fn functions(&self) -> &Functions {
+        &self.0
+    }
+
+    fn fault(&self) {}
 }
 
 fn fields(expression: &Expression) -> Vec<Field> {

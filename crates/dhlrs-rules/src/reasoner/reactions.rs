@@ -157,14 +157,26 @@ impl Reasoner {
                     value,
                 } => {
                     let fact = fact_at(*place).ok_or_else(|| Text::new("expected a fact"))?;
+                    let erases = |part: &Expression| {
+                        matches!(part, Expression::Field(old) if old.place == *place && old.index as usize == *field)
+                            && !part.value(tuple).is_null()
+                    };
                     let field = &fact.fields[*field];
+                    let new = convert(value.value(tuple), field.kind).unwrap_or_default();
+                    if new.is_null() && matches!(value, Expression::Row(..)) && value.any(&erases) {
+                        return Err(Text::from(format!(
+                            "cannot calculate the new {} of {}: an operand is null or has the wrong type, or the result is out of range",
+                            field.name,
+                            id(*place)
+                        )));
+                    }
                     let Origin::Path(path) = &field.origin else {
                         return Err(Text::new("the field has no path in a store"));
                     };
                     let write = Write::Set {
                         id: id(*place),
                         field: path.clone(),
-                        value: convert(value.value(tuple), field.kind).unwrap_or_default(),
+                        value: new,
                     };
                     (fact.source(), write)
                 }

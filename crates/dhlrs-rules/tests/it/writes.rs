@@ -23,6 +23,9 @@ fn a_write_that_depends_on_what_it_writes_is_refused_unless_it_was_saved() {
     for rule in [
         MAXIMUM,
         "p: Peak() then set p.n = p.n + 1",
+        r#"t: Tank(state != "closed") p: Peak() then set t.state = "open" set p.n = p.n + 1"#,
+        r#"t: Tank(state == "new") p: Peak() then set t.state = "new" set p.n = p.n + 1"#,
+        "t: Tank(note != null) p: Peak() then set t.note = now set p.n = p.n + 1",
         "t: Tank() p: Peak(id == t.id) then set p.level = max(p.level, t.level)",
         "t: Tank() p: Peak(id == t.id, level == null or level < t.level) then set p.level = t.level",
         "t: Tank() not Peak(id == t.id, level >= t.level) then put Peak(id: t.id, level: t.level)",
@@ -45,6 +48,8 @@ fn a_write_that_is_idempotent_or_consumes_its_match_is_accepted() {
     for rule in [
         r#"t: Tank(state == "new") then set t.state = "seen""#,
         "t: Tank(level > 10) then set t.level = 10",
+        "t: Tank(note != lower(note)) then set t.note = lower(t.note)",
+        r#"t: Tank(state != "seen") p: Peak() then set t.state = "seen" set p.n = p.n + 1"#,
         "t: Tank(note != level * 2) then set t.note = t.level * 2",
         "t: Tank() not Tank(level < t.level) then remove t",
         "o: Own() then put Peak(id: o.id, level: o.level)",
@@ -73,6 +78,16 @@ fn reasoner(rule: &str) -> Reasoner {
     let peak = [0.into(), 0.into(), "t".into()];
     reasoner.step(NOW, Changes::new().put("Peak", "peaks.t", peak));
     reasoner
+}
+
+#[test]
+fn arithmetic_that_would_erase_its_field_fails_the_whole_write() {
+    let mut reasoner = reasoner(
+        r#"t: Tank(state == "new") p: Peak() then set t.state = "seen" set p.n = p.n - t.note"#,
+    );
+    reasoner.step(NOW, tank(1));
+    assert_eq!(reasoner.next(NOW), None);
+    assert_eq!(reasoner.status("r").unwrap().failed, 1);
 }
 
 #[test]
