@@ -176,7 +176,7 @@ impl Agenda {
                 continue;
             }
             self.warn(format!(
-                "rule {name}: {} matches are older than the rule, so their reactions are held in `old`; `dhlrs rules \
+                "rule {name}: {} matches existed before it began to react here, so they are held in `old`; `dhlrs rules \
                  status` shows how to run or skip them",
                 keys.len()
             ));

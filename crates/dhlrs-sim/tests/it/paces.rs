@@ -147,7 +147,7 @@ fn a_new_store_holds_the_existing_matches() {
     site.add(2..3);
     site.start(ruling(TELL));
     assert_eq!((site.records("old.tell"), site.calls()), (2, 1));
-    site.remove("old.tell");
+    site.remove("old");
     assert_eq!((site.records("old.tell"), site.calls()), (0, 3));
 }
 

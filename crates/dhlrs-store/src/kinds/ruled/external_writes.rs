@@ -98,6 +98,9 @@ impl Ruled {
         if path.step_texts().next() == Some(MISSED) {
             return Some(Happened::Forgotten(Vec::new()));
         }
+        if path.as_str() == OLD {
+            return Some(Happened::Forgotten(nodes::keys_at(&tree, path)));
+        }
         let mut labels = path.steps().map(|step| match step {
             Step::Label(label) => Some(label),
             _ => None,

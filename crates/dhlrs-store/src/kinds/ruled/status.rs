@@ -171,7 +171,7 @@ impl Ruled {
             let name = rule.label();
             let path = Path::from_labels([nodes::OLD, name.as_str()]).unwrap_or_default();
             problems.push(format!(
-                "rule {name} has not reacted to {} matches that are older than the rule. To react to them, run \
+                "rule {name} has not reacted to {} matches that existed before it began to react here. To react to them, run \
                  `dhlrs rm '//{store}/{path}'`; to skip them, load the same text with `dhlrs rules load --skip`",
                 rule.stored_len()
             ));
