@@ -168,7 +168,8 @@ fn remark_rules(rules: &[String], reacts: bool, json: bool) {
         false => (
             "rules_skipped",
             "treat restored matches as already handled",
-            "a restore with --react lets the rules react",
+            "that includes matches whose `after` had not ended, but not matches that begin later; a restore with --react \
+             lets the rules react",
         ),
     };
     remark(

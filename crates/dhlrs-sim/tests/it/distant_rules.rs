@@ -294,6 +294,23 @@ fn an_undo_repeats_no_call_and_hides_no_other() {
 }
 
 #[test]
+fn a_gateway_that_restarts_offline_reports_no_age() {
+    let mut pair = Pair::mirrored("far/p/shop", 0);
+    pair.add_rules(pair.near, "desk", SHIP, "");
+    pair.order("a", 0);
+    let wire = pair.connect();
+    pair.cluster.cut(wire);
+    pair.cluster.crash(pair.near, Loss::Process);
+    pair.cluster.restart(pair.near);
+    pair.cluster.run_for(1_000);
+    let problems = pair.problems();
+    assert!(
+        problems.contains("shop is unconfirmed since a restart"),
+        "{problems}"
+    );
+}
+
+#[test]
 fn a_stale_mirror_suspends_only_a_not_an_aggregate_or_a_limit() {
     const FIRST: &str = r#"fact Order(total: int) at "shop/orders.{id}"
         fact Known(id) key id fact Sum(id, total) key id

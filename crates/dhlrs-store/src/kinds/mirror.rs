@@ -32,7 +32,7 @@ use crate::write::size_limit::Room;
 const ADDRESSES_MAX: usize = 16;
 
 /// The minimum age in ms of a mirror that has received no answer since it started.
-const UNKNOWN_AGE_MS_MIN: u64 = 24 * 3_600_000;
+pub(crate) const UNKNOWN_AGE_MS_MIN: u64 = 24 * 3_600_000;
 
 /// The configuration of a mirror.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
 
 use crate::durable::freshness::UpToDate;
+use crate::kinds::mirror::UNKNOWN_AGE_MS_MIN;
 use crate::kinds::ruled::analysis::Analysis;
 
 /// Maximum age in ms of a source, unless a `fact` line specifies `fresh`.
@@ -154,8 +155,12 @@ impl MirrorAge<'_> {
     fn problem(&self) -> String {
         let [age, limit] = [self.age_ms, self.limit_ms].map(|ms| ms as f64 / 1_000.0);
         let store = self.store;
-        let age =
-            format!("the data of the store {store} is {age:.1} s old, and the limit is {limit} s");
+        let age = if self.age_ms < UNKNOWN_AGE_MS_MIN {
+            format!("{age:.1} s old")
+        } else {
+            "unconfirmed since a restart, or over a day old".to_owned()
+        };
+        let age = format!("the data of the store {store} is {age}, and the limit is {limit} s");
         if self.is_awaited {
             format!("reactions wait: {age}; rules that do not need it fresh keep running")
         } else {
