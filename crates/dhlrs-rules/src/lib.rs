@@ -112,4 +112,4 @@ pub use record::{HaltReason, Halted, Record, RecordChange, RecordState};
 pub use rules::Rules;
 pub use step::{Conclusion, Fields, Step};
 pub use type_mismatch::Misfit;
-pub use value::{argument_of_bag, argument_to_json, is_document};
+pub use value::{argument_of_bag, argument_to_json, is_document, unfit_argument};

@@ -10,7 +10,9 @@ use super::{
     Agenda, Call, Chosen, Debt, FAILING_NS_MAX, Failure, Group, Now, Spelled, State,
     outbox::record_key,
 };
-use crate::{Key, Outcome, Record, RecordState, printing::cut, reaction::call_key};
+use crate::{
+    Key, Outcome, Record, RecordState, printing::cut, reaction::call_key, value::is_unfit,
+};
 
 /// The maximum size in bytes of an error message or an argument list, as shown in a record or a warning.
 const SHOWN_BYTES_MAX: usize = 1_000;
@@ -158,8 +160,16 @@ impl Agenda {
         }
     }
 
-    /// Gives up on a pending call if it has expired. Returns whether it has.
+    /// Gives up on a pending call if it has expired, or lacks an object that is too large. Returns whether it gave up.
     pub(super) fn expire_call(&mut self, now: &Now<'_>, key: Key) -> bool {
+        if let Some(call) = self.outbox.get(key)
+            && let Some((name, _)) = call.arguments.iter().find(|(_, value)| is_unfit(value))
+        {
+            let named = format!("a call of {}", call.function);
+            let why = format!("the object in {name} exceeds 256 KiB as JSON, or has a resolver");
+            self.give_up(now, key, &named, &why);
+            return true;
+        }
         let (Some(call), Some(age_ms_max)) = (self.outbox.get(key), self.outbox.age_ms_max(key))
         else {
             return false;

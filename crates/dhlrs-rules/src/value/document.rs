@@ -11,6 +11,9 @@ use crate::ARGUMENT_BYTES_MAX;
 /// The first bytes of a document. Pending calls store them.
 const TAG: &[u8] = b"\xffdhlrs json\0";
 
+/// Stands for an object that no call can carry.
+const UNFIT: &[u8] = b"\xffdhlrs json\0unfit";
+
 /// Returns a bag as the value of a field that a call [passes](crate::Source::passes). A list remains a list, so that
 /// conditions can read it. `None`: the bag has a resolver, or exceeds [`ARGUMENT_BYTES_MAX`].
 #[doc(hidden)]
@@ -27,6 +30,18 @@ pub fn argument_of_bag(bag: BagNode<'_>) -> Option<Value> {
     List::new(items.collect::<Option<_>>()?)
         .ok()
         .map(Value::List)
+}
+
+/// Returns the value of a passed field for which [`argument_of_bag`] has none. A call with this argument fails.
+#[doc(hidden)]
+#[must_use]
+pub fn unfit_argument() -> Value {
+    Value::Bytes(Bytes::new(UNFIT))
+}
+
+/// Whether a value is [`unfit_argument`].
+pub(crate) fn is_unfit(value: &Value) -> bool {
+    matches!(value, Value::Bytes(bytes) if bytes.as_slice() == UNFIT)
 }
 
 /// Prints an argument of a call as JSON. Unlike the [`Value`] itself, the JSON shows objects and nested lists.

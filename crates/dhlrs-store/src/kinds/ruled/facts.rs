@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, List, Snapshot, Text, Value, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules, argument_of_bag};
+use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules, argument_of_bag, unfit_argument};
 use dhlrs_wire::status_view::MismatchView;
 
 use crate::kinds::ruled::sources::{Seen, Sources};
@@ -98,6 +98,7 @@ impl Facts {
             .source()?
             .passes(index)
             .then(|| argument_of_bag(bag));
+        let is_passed = argument.is_some();
         let list = argument.flatten().or_else(|| as_list(bag));
         if list.is_none() && !bag.is_empty() {
             self.bags
@@ -105,6 +106,7 @@ impl Facts {
                 .entry(Text::new(field.name()))
                 .or_insert_with(|| (0, bag.path()))
                 .0 += 1;
+            return is_passed.then(unfit_argument);
         }
         list
     }
