@@ -79,6 +79,8 @@ pub(crate) struct Agenda {
     pub(crate) is_deliberate: bool,
     /// The times of the facts that have arrived in this revision.
     pub(crate) fact_times: BTreeSet<Timestamp>,
+    /// The waiting matches that this revision has restored. Their facts are no new readings.
+    resumed: BTreeSet<Key>,
     /// Whether any rule writes own facts.
     pub(crate) has_own: bool,
     /// Whether no source is a replica, so that no restored match waits for a catch-up.

@@ -49,6 +49,8 @@ pub struct Reasoner {
     inserted: u64,
     /// Numbers the changes of facts, to identify the newest.
     stamp: u64,
+    /// The device clock of each fact that has had a valid time, keyed by type name and id.
+    clocks: BTreeMap<(Text, Text), fact_times::DeviceClock>,
     /// The time in the `Clock` fact. `None`: there is no such fact.
     minute: Option<Timestamp>,
     /// The number of changed conclusions and records at which a step leaves further own writes to the next step.
@@ -91,6 +93,7 @@ impl Reasoner {
             pending: Vec::new(),
             inserted: 0,
             stamp: 0,
+            clocks: BTreeMap::new(),
             minute: None,
             step_changes_max: usize::MAX,
             lacks_memory: false,
@@ -245,12 +248,12 @@ impl Reasoner {
             let is_last = last
                 .get(&(&change.fact, &change.id))
                 .is_none_or(|last| *last == index);
-            let Some(fact) = self.types.get(&change.fact).filter(|_| is_last) else {
+            let Some(&fact) = self.types.get(&change.fact).filter(|_| is_last) else {
                 continue;
             };
-            let FactType { fields, source, .. } = &self.rules.types[*fact];
+            let time = self.note_time(change, fact);
+            let FactType { fields, source, .. } = &self.rules.types[fact];
             let mut values = change.values.clone();
-            let time = self.time_of(change, *fact, true);
             for (index, (value, field)) in values.iter_mut().flatten().zip(fields).enumerate() {
                 // Only the fields that calls use may keep a document.
                 if source.as_ref().is_some_and(|source| {
@@ -259,24 +262,23 @@ impl Reasoner {
                     continue;
                 }
                 *value = convert(std::mem::take(value), field.kind).unwrap_or_else(|| {
-                    self.note_misfit(change, (*fact, index), Problem::Conversion(field.kind));
+                    self.note_misfit(change, (fact, index), Problem::Conversion(field.kind));
                     Value::Null
                 });
             }
             if !self.rules.lookups.is_empty() {
-                self.note_lookups(change, *fact);
+                self.note_lookups(change, fact);
             }
             if let Some(values) = &mut values {
                 values.resize(fields.len().max(1), Value::Null);
-                if let Some((field, time)) = time {
+                if let Some((field, time, for_delays)) = time {
                     values[field] = time.into();
-                    values.push(time.into());
-                    self.agenda.fact_times.insert(time);
+                    values.push(for_delays.into());
                 }
             }
             self.stamp += 1;
             self.network
-                .set_fact(self.planned.types[*fact], &change.id, values, self.stamp);
+                .set_fact(self.planned.types[fact], &change.id, values, self.stamp);
         }
     }
 }

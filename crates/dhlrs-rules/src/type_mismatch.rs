@@ -58,7 +58,7 @@ pub(crate) enum Problem {
     Comparison(FieldKind),
     /// The value is the delay of a rule, and is not a duration.
     Delay,
-    /// The value is the time of a fact, and is in no known format.
+    /// The value is the time of a fact, and is unreadable, implausible or earlier than the previous one.
     Time,
 }
 
@@ -105,8 +105,8 @@ fn example(id: &str, value: &Value, problem: Problem) -> Text {
     let (own, at) = (value.type_name(), if id.is_empty() { "" } else { " at " });
     Text::from(match problem {
         Problem::Time => format!(
-            "{shown}{at}{id} is not a time, so the fact has the time of its arrival; a local time needs a zone, as in \
-             `time \"Time\" in \"Europe/Berlin\"`"
+            "{shown}{at}{id} is not a time since 2000 and between the fact's previous time and its arrival, so delays \
+             count by the arrival; a local time needs a zone, as in `time \"Time\" in \"Europe/Berlin\"`"
         ),
         _ if is_document(value) => {
             format!("the object{at}{id} can only be passed to a call, and counts as null here")

@@ -26,7 +26,7 @@ impl Agenda {
         };
         match group.fact_from {
             // If another fact began the match, the last reading is older than the match, so the next one starts the count.
-            None if self.fact_times.contains(&time) => {
+            None if self.fact_times.contains(&time) && !self.resumed.contains(&key) => {
                 let ns = time.as_ns().saturating_add(manner.delay_ns(&tuple));
                 group.fact_from = Some(Timestamp::from_ns(ns));
                 self.timers.remove(&(group.from, key));

@@ -345,6 +345,8 @@ impl Agenda {
             group.has_record = true;
             if let RecordState::Timed { fact_from, .. } = record.state {
                 group.fact_from = Some(fact_from);
+            } else if let RecordState::Waiting { .. } = record.state {
+                self.resumed.insert(key);
             }
             match record.state {
                 RecordState::Waiting { from }

@@ -104,6 +104,7 @@ impl Agenda {
         self.is_deliberate = false;
         self.efforts.clear();
         self.fact_times.clear();
+        self.resumed.clear();
         self.release_few_old(now);
     }
 }

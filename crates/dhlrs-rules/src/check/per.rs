@@ -32,6 +32,15 @@ impl Checker<'_> {
                 );
                 return self.wrong(MistakeKind::Name, variable.at, message);
             }
+            if let Expression::Field(own) = &value
+                && let Holds::Fact(fact) = rule.places[own.place as usize].holds
+                && self.types[fact].source().and_then(|source| source.time)
+                    == Some(own.index as usize)
+            {
+                let message = "`per` cannot name the field `time`, which a restart can change; add a field for the \
+                               stored value to the `fact` line, such as `seen = \"last_seen\"`, and name that field";
+                return self.wrong(MistakeKind::Name, field.at, message);
+            }
             rule.per_fields.push(value);
         }
         rule.per = Some(places);

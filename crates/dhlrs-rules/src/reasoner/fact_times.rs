@@ -7,6 +7,24 @@ use dhlrs_bag::{Text, Timestamp, Value};
 use super::{Changed, Reasoner};
 use crate::{Changes, changes::Change, type_mismatch::Problem, value::device_time};
 
+/// The latest time that a fact has had from its device.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DeviceClock {
+    time: Timestamp,
+    /// The first arrival of `time`.
+    arrival: Timestamp,
+    /// Whether the fact's last reading had a valid time that did not run backwards.
+    is_usable: bool,
+}
+
+/// The times of one reading.
+struct ReadTime {
+    /// `None`: the reading has no valid time.
+    device: Option<Timestamp>,
+    arrival: Timestamp,
+    for_delays: Timestamp,
+}
+
 impl Reasoner {
     /// Lets the old facts last until the times of their changes, so that a change which ends a match comes after the
     /// delays that have ended before it. No condition sees this state. Returns the lines that the rules have logged.
@@ -20,7 +38,7 @@ impl Reasoner {
         }
         let lasting = changes.list.iter().filter_map(|change| {
             let fact = *self.types.get(&change.fact)?;
-            let (_, time) = self.time_of(change, fact, false)?;
+            let time = self.read_time(change, fact)?.for_delays;
             let node = self.planned.types[fact];
             let slot = self.network.fact(node, &change.id)?;
             let table = &self.network.tables[self.network.table_of(node) as usize];
@@ -44,13 +62,47 @@ impl Reasoner {
         logs
     }
 
-    /// Returns the index and the value of a changed fact's field `time`. `None`: the fact is removed, or has no such field.
-    pub(super) fn time_of(
-        &self,
+    /// Remembers the time of a changed fact. Returns the index of its field `time`, that field's value, and its time for delays.
+    pub(super) fn note_time(
+        &mut self,
         change: &Change,
         fact: usize,
-        counts_mismatch: bool,
-    ) -> Option<(usize, Timestamp)> {
+    ) -> Option<(usize, Timestamp, Timestamp)> {
+        let field = self.rules.types[fact].source()?.time?;
+        let key = (change.fact.clone(), change.id.clone());
+        let Some(read) = self.read_time(change, fact) else {
+            self.clocks.remove(&key);
+            return None;
+        };
+        let last = self.clocks.get_mut(&key);
+        let is_usable = read.device.is_some() && read.device >= last.as_ref().map(|last| last.time);
+        // After one reading without a usable time, the next one is a better start for a count than an estimate.
+        if last.is_none_or(|last| !std::mem::replace(&mut last.is_usable, is_usable)) || is_usable {
+            self.agenda.fact_times.insert(read.for_delays);
+        }
+        if is_usable {
+            let clock = DeviceClock {
+                time: read.for_delays,
+                arrival: read.arrival,
+                is_usable,
+            };
+            let last = self.clocks.entry(key).or_insert(clock);
+            if read.device > Some(last.time) {
+                *last = clock;
+            }
+        } else if change
+            .values
+            .as_ref()?
+            .get(field)
+            .is_some_and(|value| !value.is_null())
+        {
+            self.note_misfit(change, (fact, field), Problem::Time);
+        }
+        Some((field, read.device.unwrap_or(read.arrival), read.for_delays))
+    }
+
+    /// `None`: the fact is removed, or has no field `time`.
+    fn read_time(&self, change: &Change, fact: usize) -> Option<ReadTime> {
         let declared = &self.rules.types[fact];
         let source = declared.source()?;
         let (field, values) = (source.time?, change.values.as_ref()?);
@@ -58,12 +110,20 @@ impl Reasoner {
             Some(Value::Timestamp(arrival)) => *arrival,
             _ => self.network.now,
         };
-        let time = values.get(field).map_or(Some(arrival), |value| {
-            device_time(value, source.zone.as_deref(), arrival)
-        });
-        if time.is_none() && counts_mismatch {
-            self.note_misfit(change, (fact, field), Problem::Time);
-        }
-        Some((field, time.unwrap_or(arrival)))
+        let value = values.get(field);
+        let device = value.and_then(|value| device_time(value, source.zone.as_deref(), arrival));
+        let for_delays = match self.clocks.get(&(change.fact.clone(), change.id.clone())) {
+            // In a backlog, the arrival itself is far ahead of the device's times, and would end every delay.
+            Some(last) if device <= Some(last.time) => {
+                let ns = arrival.as_ns().saturating_sub(last.arrival.as_ns());
+                Timestamp::from_ns(last.time.as_ns().saturating_add(ns.max(0)))
+            }
+            _ => device.unwrap_or(arrival),
+        };
+        Some(ReadTime {
+            device,
+            arrival,
+            for_delays,
+        })
     }
 }

@@ -188,6 +188,8 @@ impl Reasoner {
         }
         carried.extend(changes.list);
         self.apply(&carried);
+        // These facts are read again, and are no new readings.
+        self.agenda.fact_times.clear();
         self.agenda.is_deliberate = true;
         let step = self.finish(changed, &changes.causes);
         let nodes = self

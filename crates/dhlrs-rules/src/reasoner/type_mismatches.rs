@@ -39,9 +39,13 @@ impl Reasoner {
                 continue;
             };
             for (index, field) in (0..).zip(&fact.fields) {
-                if table
-                    .present()
-                    .all(|slot| table.value(slot, index).is_null())
+                // The field `time` is never null, because the arrival stands in for it.
+                let lacks_time = source.time == Some(index as usize)
+                    && self.clocks.keys().all(|key| key.0 != *name);
+                if lacks_time
+                    || table
+                        .present()
+                        .all(|slot| table.value(slot, index).is_null())
                 {
                     warnings.push(format!(
                         "no {name} has a value for the field {}: \

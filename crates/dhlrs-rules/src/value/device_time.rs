@@ -14,14 +14,14 @@ const EARLIEST_NS: i64 = 946_684_800 * NS_PER_S;
 /// A number from this one on counts ms. As seconds, it would be in the year 5138.
 const MILLISECONDS_MIN: i128 = 100_000_000_000;
 
-/// Reads a device's time. A time that is missing, before 2000 or after `arrival` counts as `arrival`. `None`: the value is no time.
+/// Reads a device's time. `None`: the value is no time, or is before 2000 or after `arrival`.
 pub(crate) fn device_time(
     value: &Value,
     zone: Option<&str>,
     arrival: Timestamp,
 ) -> Option<Timestamp> {
     let ns = match convert(value.clone(), FieldKind::Number) {
-        Some(Value::Null) => return Some(arrival),
+        Some(Value::Null) => return None,
         Some(number) => match ns_of_seconds(&number)? {
             ns if ns >= MILLISECONDS_MIN * i128::from(NS_PER_S) => ns / 1_000,
             ns => ns,
@@ -34,5 +34,5 @@ pub(crate) fn device_time(
     };
     let ns = i64::try_from(ns).ok();
     let plausible = ns.filter(|ns| (EARLIEST_NS..=arrival.as_ns()).contains(ns));
-    Some(plausible.map_or(arrival, Timestamp::from_ns))
+    plausible.map(Timestamp::from_ns)
 }

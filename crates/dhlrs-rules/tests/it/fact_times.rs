@@ -1,9 +1,12 @@
 //! A fact has its device's time, and a delay also ends by that time.
 
 use dhlrs_bag::{Timestamp, Value};
-use dhlrs_rules::{Action, Changes, Functions, Outcome, Reasoner, Rules};
+use dhlrs_rules::{Action, Changes, Functions, Outcome, Reasoner, Record, Rules};
 
 const NOON: &str = "2027-01-15T12:00:00Z";
+/// Minutes of a reading that are before 2000, and after its arrival.
+const UNSET: i64 = -29_000_000;
+const AHEAD: i64 = 24 * 60;
 const FACTS: &str = r#"
 fact Probe(celsius) at "plant/probes.{id}" time "seen"
 fact Limit(high) at "plant/limits.{id}"
@@ -82,7 +85,8 @@ fn a_wrong_time_counts_as_the_arrival() {
         i64::MAX.into(),
     ] {
         let found = read(r#"in "+00:00""#, value.clone(), NOON);
-        assert_eq!(found, (NOON.to_owned(), 0), "{value}");
+        let mismatches = usize::from(!value.is_null());
+        assert_eq!(found, (NOON.to_owned(), mismatches), "{value}");
     }
     for unreadable in ["yesterday", "2027-01-15T10:00:00"] {
         assert_eq!(read("", unreadable, NOON), (NOON.to_owned(), 1));
@@ -134,6 +138,12 @@ fn a_thaw_in_a_backlog_calls_if_it_has_lasted() {
             (&[(0, -2), (20, -20), (30, -2), (50, -20)], 2),
             // A late reading does not move the start.
             (&[(60, -2), (0, -2), (61, -2)], 0),
+            (&[(60, -20), (0, -2), (90, -20)], 0),
+            // A wrong clock neither ends a delay, nor loses its count.
+            (&[(0, -20), (1, -2), (UNSET, -20)], 0),
+            (&[(0, -20), (1, -2), (AHEAD, -20)], 0),
+            (&[(0, -20), (UNSET, -2), (60, -20)], 0),
+            (&[(0, -2), (UNSET, -2), (15, -20)], 1),
         ] {
             assert_eq!(calls_after(rules, backlog), expected, "{backlog:?} {rules}");
         }
@@ -165,6 +175,78 @@ fn a_match_that_another_fact_begins_counts_from_the_next_reading() {
         reasoner.step(at(NOON), changes);
         assert_eq!(calls(&mut reasoner, at(NOON)), expected);
     }
+}
+
+#[test]
+fn arrivals_count_while_a_clock_is_wrong() {
+    let mut reasoner = reasoner(&format!("{FACTS}{DIRECT}"));
+    reasoner.step(at(NOON), reading("ice", 0, -20));
+    for (minute, celsius) in [(1, -20), (2, -2), (17, -20)] {
+        let stamp = at(&format!("2027-01-15T12:{minute:02}:00Z"));
+        let values = [celsius.into(), "ice".into(), Value::Null, stamp.into()];
+        let changes = Changes::new().put("Probe", "ice", values);
+        reasoner.step(at("2027-01-15T13:00:00Z"), changes);
+    }
+    assert_eq!(calls(&mut reasoner, at("2027-01-15T13:00:00Z")), 1);
+}
+
+#[test]
+fn neither_a_restart_nor_a_new_text_starts_a_count_at_an_old_reading() {
+    let text = format!(
+        r#"{FACTS} rule "thaw" per p after 15m when p: Probe() l: Limit() then call page(id: p.id)"#
+    );
+    let limit = |changes: Changes| changes.put("Limit", "ice", [0.into(), "ice".into()]);
+    let mut first = reasoner(&text);
+    first.step(at(NOON), reading("ice", 0, -2));
+    let mut step = first.step(at(NOON), limit(Changes::new()));
+    let saved = step.records.remove(0);
+    let mut second = reasoner(&text);
+    second.restore([Record {
+        rule: saved.rule,
+        key: saved.key,
+        state: saved.state.unwrap(),
+    }]);
+    second.step(at(NOON), limit(reading("ice", 0, -2)));
+    let rules = Rules::parse(&text).unwrap();
+    first
+        .replace(at(NOON), rules, reading("ice", 0, -2))
+        .unwrap();
+    for mut reasoner in [first, second] {
+        for (minute, expected) in [(60, 0), (75, 1)] {
+            reasoner.step(at(NOON), reading("ice", minute, -2));
+            assert_eq!(calls(&mut reasoner, at(NOON)), expected);
+        }
+    }
+}
+
+#[test]
+fn a_path_at_which_no_fact_has_a_time_is_a_warning() {
+    let mut reasoner = reasoner(FACTS);
+    let changes = Changes::new().put("Probe", "ice", [1.into(), "ice".into(), Value::Null]);
+    reasoner.step(at(NOON), changes);
+    assert!(reasoner.fact_warnings()[0].contains("for the field time"));
+}
+
+#[test]
+fn per_cannot_name_the_time() {
+    let text = format!("{FACTS}{}", DIRECT.replace("per p", "per p, p.time"));
+    let error = Rules::parse(&text).unwrap_err().to_string();
+    assert!(error.contains("a restart can change"), "{error}");
+}
+
+#[test]
+fn a_call_whose_object_is_too_large_fails() {
+    let mut reasoner = reasoner(
+        r#"fact Job(body) at "s/jobs.*" rule "run" per j when j: Job() then call run(job: j.body)"#,
+    );
+    let changes = Changes::new().put("Job", "jobs.1", [dhlrs_rules::unfit_argument()]);
+    reasoner.step(at(NOON), changes);
+    assert_eq!(calls(&mut reasoner, at(NOON)), 0);
+    let records = reasoner.step(at(NOON), Changes::new()).records;
+    assert!(
+        format!("{records:?}").contains("exceeds 256 KiB"),
+        "{records:?}"
+    );
 }
 
 #[test]
