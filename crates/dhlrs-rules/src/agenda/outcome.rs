@@ -128,6 +128,12 @@ impl Agenda {
         pause.double(time, PAUSE_NS_MAX);
     }
 
+    /// Marks the match that [`fire_own`](Self::fire_own) has returned as failed instead.
+    pub(crate) fn fail_own(&mut self, now: &Now<'_>, key: Key, rule: &str, why: Text) {
+        self.set_due(now, key, State::Running);
+        self.refused(now, key, rule, why);
+    }
+
     fn refused(&mut self, now: &Now<'_>, key: Key, rule: &str, why: Text) {
         self.warn(format!(
             "rule {rule}: a reaction has failed and is given up: {why}"

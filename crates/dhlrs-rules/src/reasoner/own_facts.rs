@@ -50,6 +50,12 @@ impl Reasoner {
             let Some((chosen, causes)) = agenda.fire_own(&now) else {
                 break;
             };
+            if let Err(why) = self.check_erasures(&chosen) {
+                let rule = self.rules.rules[chosen.rule].name.clone();
+                let (agenda, now) = self.agenda_now(&[]);
+                agenda.fail_own(&now, chosen.key, &rule, why);
+                continue;
+            }
             for change in self.written(&chosen, &mut logs) {
                 let old = self.own_fields(&change);
                 self.apply(std::slice::from_ref(&change));

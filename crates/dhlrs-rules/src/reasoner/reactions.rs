@@ -14,10 +14,11 @@ use crate::{
     RuleStatus, Source, Step, Transaction, Write,
     agenda::{Call, Chosen, Next, Now},
     expression::Expression,
+    label::own_path,
     network::Tuple,
     reaction::{Action as Does, call_key},
     rules::{Action, Actions, Condition, Holds, Row, Test, Then},
-    value::convert,
+    value::{Builtin, convert},
 };
 
 impl Reasoner {
@@ -111,6 +112,7 @@ impl Reasoner {
         } else if actions.writes.is_empty() {
             Does::Log
         } else {
+            self.check_erasures(chosen)?;
             Does::Write(self.transaction(chosen, actions, &tuple)?)
         };
         Ok(Reaction {
@@ -125,6 +127,58 @@ impl Reasoner {
                 .collect(),
             causes: self.agenda.causes(chosen.key, &rule.name),
         })
+    }
+
+    /// Fails if a write would replace a value with the null of failed arithmetic.
+    pub(super) fn check_erasures(&self, chosen: &Chosen) -> Result<(), Text> {
+        let Then::React(actions) = &self.actions[chosen.rule] else {
+            return Ok(());
+        };
+        let view = self.network.view();
+        let tuple = view.tuple(&chosen.slots);
+        let check = |(fact, id): &(usize, Text), index: usize, new: &Expression| {
+            let (node, field) = (
+                self.planned.types[*fact],
+                &self.rules.types[*fact].fields[index],
+            );
+            let old = |slot| {
+                &self.network.tables[self.network.table_of(node) as usize].values(slot)[index]
+            };
+            if is_arithmetic(new, &tuple)
+                && convert(new.value(&tuple), field.kind)
+                    .unwrap_or_default()
+                    .is_null()
+                && self
+                    .network
+                    .fact(node, id)
+                    .is_some_and(|slot| !old(slot).is_null())
+            {
+                return Err(Text::from(format!(
+                    "cannot calculate the new {} of {id}: an operand is null or has the wrong type, or the result is out of range",
+                    field.name
+                )));
+            }
+            Ok(())
+        };
+        for action in &actions.writes {
+            match action {
+                Action::Set {
+                    place,
+                    field,
+                    value,
+                } => check(&self.fact_at(chosen, *place), *field, value)?,
+                Action::Put(row) => {
+                    let target = (row.fact, put_id(&self.rules.types[row.fact], row, &tuple));
+                    for (index, value) in row.values.iter().enumerate() {
+                        value
+                            .iter()
+                            .try_for_each(|value| check(&target, index, value))?;
+                    }
+                }
+                Action::Remove { .. } => {}
+            }
+        }
+        Ok(())
     }
 
     fn transaction(
@@ -157,26 +211,14 @@ impl Reasoner {
                     value,
                 } => {
                     let fact = fact_at(*place).ok_or_else(|| Text::new("expected a fact"))?;
-                    let erases = |part: &Expression| {
-                        matches!(part, Expression::Field(old) if old.place == *place && old.index as usize == *field)
-                            && !part.value(tuple).is_null()
-                    };
                     let field = &fact.fields[*field];
-                    let new = convert(value.value(tuple), field.kind).unwrap_or_default();
-                    if new.is_null() && matches!(value, Expression::Row(..)) && value.any(&erases) {
-                        return Err(Text::from(format!(
-                            "cannot calculate the new {} of {}: an operand is null or has the wrong type, or the result is out of range",
-                            field.name,
-                            id(*place)
-                        )));
-                    }
                     let Origin::Path(path) = &field.origin else {
                         return Err(Text::new("the field has no path in a store"));
                     };
                     let write = Write::Set {
                         id: id(*place),
                         field: path.clone(),
-                        value: new,
+                        value: convert(value.value(tuple), field.kind).unwrap_or_default(),
                     };
                     (fact.source(), write)
                 }
@@ -418,6 +460,31 @@ pub(super) fn line_of(log: &Expression, tuple: &Tuple<'_>) -> Text {
         Value::Text(line) => line,
         value => Text::from(value.to_string()),
     }
+}
+
+/// Whether arithmetic supplies the value of an expression. Only the chosen branch of a choice counts.
+fn is_arithmetic(expression: &Expression, tuple: &Tuple<'_>) -> bool {
+    match expression {
+        Expression::Row(..) | Expression::Negative(_) => true,
+        Expression::Call(Builtin::Choose, parts) if let [test, yes, no] = &parts[..] => {
+            is_arithmetic(if test.is_true(tuple) { yes } else { no }, tuple)
+        }
+        Expression::Call(_, parts) => parts.iter().any(|part| is_arithmetic(part, tuple)),
+        _ => false,
+    }
+}
+
+/// Returns the id of the fact that a `put` writes.
+fn put_id(fact: &FactType, row: &Row, tuple: &Tuple<'_>) -> Text {
+    if let Ok(Write::Put { path, .. }) = put(fact, row, tuple) {
+        return Text::new(path.as_str());
+    }
+    let value = |value: &Option<Expression>| {
+        value
+            .as_ref()
+            .map_or(Value::Null, |value| value.value(tuple))
+    };
+    own_path(fact, row.values.iter().map(value).collect())
 }
 
 // Builds the write for a `put` action: the target path and the field values.

@@ -273,7 +273,7 @@ impl Reasoner {
         changes
     }
 
-    fn fact_at(&self, chosen: &Chosen, place: u32) -> (usize, Text) {
+    pub(super) fn fact_at(&self, chosen: &Chosen, place: u32) -> (usize, Text) {
         let fact = match self.rules.rules[chosen.rule].places[place as usize].holds {
             Holds::Fact(fact) => fact,
             _ => 0,

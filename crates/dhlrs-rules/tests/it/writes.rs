@@ -91,6 +91,26 @@ fn arithmetic_that_would_erase_its_field_fails_the_whole_write() {
 }
 
 #[test]
+fn arithmetic_erases_no_value_by_a_put_or_in_an_own_fact() {
+    let own = r#"rule "own" salience 1 when p: Peak() then put Own(id: p.id, level: 5)"#;
+    for (write, failed) in [
+        ("put Peak(id: t.id, n: p.n - t.note)", 1),
+        ("put Own(id: t.id, level: o.level - t.note)", 1),
+        ("set o.level = abs(o.level - t.note)", 1),
+        ("set p.level = t.level * t.note", 1),
+        ("put Bill(id: t.id, no: t.level * t.note)", 0),
+        ("put Own(id: 7, level: t.level * t.note)", 0),
+        ("set o.level = null", 0),
+    ] {
+        let when = "t: Tank() p: Peak() o: Own(level == 5)";
+        let mut reasoner = reasoner(&format!("{when} then {write} {own}"));
+        reasoner.step(NOW, tank(1));
+        reasoner.next(NOW);
+        assert_eq!(reasoner.status("r").unwrap().failed, failed, "{write}");
+    }
+}
+
+#[test]
 fn a_dropped_write_is_lost_unless_a_later_write_replaces_it() {
     for (rule, is_lost) in [
         ("t: Tank(level > 90) then put Bill(id: t.id, no: 1)", true),
