@@ -64,6 +64,21 @@ impl Desk {
         self.deal(at_ms);
     }
 
+    /// Gives the running attempt of a call, if any, to a store that has reopened and starts the call again. Withdraws an
+    /// earlier offer of the call. Returns whether an attempt runs.
+    pub(super) fn adopt(&mut self, trace_id: &str, errand: ErrandId) -> bool {
+        self.offers
+            .retain(|offer| !offer.attempt.id.starts_with(trace_id));
+        let attempts = self
+            .workers
+            .values_mut()
+            .flat_map(|worker| &mut worker.attempts);
+        let running = attempts
+            .filter(|(id, _)| id.starts_with(trace_id))
+            .find_map(|(_, attempt)| attempt.errand.as_mut());
+        running.map(|earlier| *earlier = errand).is_some()
+    }
+
     pub(super) fn poll(&mut self, now_ms: u64, poll: WorkerPoll, reply: PollReply) {
         let worker = self.workers.entry(poll.worker.clone()).or_default();
         worker.answer(now_ms, Vec::new());

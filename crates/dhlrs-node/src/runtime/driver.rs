@@ -216,7 +216,7 @@ impl Driver {
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
-                _ = sweep.tick(), if !self.desks.is_empty() => self.sweep_desks(),
+                _ = sweep.tick(), if !self.desks.is_empty() || !self.functions.is_empty() => self.sweep_calls(),
             }
         }
     }

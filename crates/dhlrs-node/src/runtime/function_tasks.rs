@@ -13,7 +13,7 @@ use dhlrs_rules::{Fields, FunctionOptions, Outcome, argument_to_json};
 use dhlrs_store::ErrandId;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
-use tokio::task::{Id, JoinSet};
+use tokio::task::{AbortHandle, Id, JoinSet};
 use tokio::time::timeout;
 use tracing::{Instrument, debug, info_span};
 
@@ -134,7 +134,14 @@ impl FunctionError {
 pub(crate) struct FunctionTasks {
     functions: BTreeMap<String, Function>,
     tasks: JoinSet<Outcome>,
-    running: BTreeMap<Id, (StoreName, ErrandId)>,
+    running: BTreeMap<Id, Running>,
+}
+
+struct Running {
+    store: StoreName,
+    errand: ErrandId,
+    key: String,
+    task: AbortHandle,
 }
 
 impl FunctionTasks {
@@ -159,6 +166,13 @@ impl FunctionTasks {
         let Some(function) = self.functions.get(&name).cloned() else {
             return;
         };
+        // A store that reopens starts its pending calls again. A second attempt would let the first land after later calls.
+        let mut running = self.running.values_mut();
+        if let Some(first) = running.find(|own| own.key == call.key && own.store == store) {
+            first.errand = errand;
+            return;
+        }
+        let key = call.key.clone();
         let span = info_span!(target: "dhlrs::rules", "reaction", %store, function = %name, trace_id = %call.trace_id());
         // Call the function inside the task, so that even a panic before its first `await` is confined to the task.
         let attempt = async move {
@@ -167,7 +181,22 @@ impl FunctionTasks {
             outcome
         };
         let task = self.tasks.spawn(attempt.instrument(span));
-        self.running.insert(task.id(), (store, errand));
+        self.running.insert(
+            task.id(),
+            Running {
+                store,
+                errand,
+                key,
+                task,
+            },
+        );
+    }
+
+    /// Cancels the calls of the stores for which `is_deposed` is true.
+    pub(crate) fn cancel(&self, is_deposed: impl Fn(&StoreName) -> bool) {
+        for running in self.running.values().filter(|own| is_deposed(&own.store)) {
+            running.task.abort();
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -180,11 +209,16 @@ impl FunctionTasks {
             let (id, outcome) = match self.tasks.join_next_with_id().await? {
                 Ok(ended) => ended,
                 Err(error) => {
-                    let why = "the function panicked".into();
+                    let why = if error.is_panic() {
+                        "the function panicked"
+                    } else {
+                        "the node no longer reacts"
+                    };
+                    let why = why.into();
                     (error.id(), Outcome::NoAnswer { why })
                 }
             };
-            if let Some((store, errand)) = self.running.remove(&id) {
+            if let Some(Running { store, errand, .. }) = self.running.remove(&id) {
                 return Some(Input::Called {
                     store,
                     errand,

@@ -32,6 +32,9 @@ impl Driver {
                 outcome,
             });
         }
+        if self.desk(name.clone()).adopt(&trace_id, errand) {
+            return;
+        }
         // The random part keeps the attempts of one call apart, also across a restart.
         let id = format!("{trace_id}{:016x}", RandomState::new().hash_one(errand));
         let attempt = WorkerAttempt {
@@ -58,7 +61,10 @@ impl Driver {
         self.report_desks();
     }
 
-    pub(super) fn sweep_desks(&mut self) {
+    pub(super) fn sweep_calls(&mut self) {
+        // The next leader repeats these calls, and continues their sequences.
+        self.functions
+            .cancel(|name| self.engine.store(name).and_then(Store::takes_workers) == Some(false));
         let now_ms = self.clock.now().monotonic_ms;
         for ((_, function), desk) in &mut self.desks {
             let options = self.worker_functions.get(function);
