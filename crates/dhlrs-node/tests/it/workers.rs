@@ -1,9 +1,12 @@
 //! Workers fetch the calls of a function that the node does not define. The clock is paused.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use dhlrs_node::{
-    FunctionOptions, Node, NodeHandle, StoreOptions, WorkRequest, WorkerAttempt, WorkerPoll,
+    FunctionError, FunctionOptions, Node, NodeHandle, StoreOptions, WorkRequest, WorkerAttempt,
+    WorkerPoll,
 };
 use dhlrs_rules::Outcome;
 use tokio::sync::oneshot;
@@ -232,5 +235,80 @@ async fn failing_jobs_do_not_pause_the_others() {
         began.elapsed() < Duration::from_secs(1),
         "{:?}",
         began.elapsed()
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn rules_that_begin_anew_wait_for_their_attempts_in_flight() {
+    // While a mirror has no tree, each new text lets the rules begin anew.
+    let text = format!(
+        r#"{RULES} fact Far(n) at "far/x.{{id}}"
+        rule "far" when f: Far() then log "far"
+        rule "slow" per j when j: Job() then call slow(id: j.id)"#
+    );
+    let (mesh, calls) = (Mesh::default(), Arc::new(AtomicUsize::new(0)));
+    let counted = Arc::clone(&calls);
+    let node = mesh.node("office").store(StoreOptions::owned("main"));
+    let node = node.store(StoreOptions::mirror("far", "far/main/main"));
+    let node = node.store(StoreOptions::rules("jobs", text.as_str()));
+    let node = start(node.function("slow", move |_| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        async {
+            sleep(Duration::from_secs(20)).await;
+            Ok::<_, FunctionError>(String::new())
+        }
+    }))
+    .await;
+    let (main, jobs) = (
+        node.store("main").await.unwrap(),
+        node.store("jobs").await.unwrap(),
+    );
+    main.set("jobs.a.n", 1).await.unwrap();
+    let (busy, idle) = (Worker::new(&node, "a"), Worker::new(&node, "b"));
+    let attempt = busy.fetch().await.unwrap();
+    jobs.set("rules", format!("{text}\n").as_str())
+        .await
+        .unwrap();
+    assert!(idle.poll(&[]).await.is_none());
+    assert!(busy.finish(&attempt).await);
+    assert!(idle.fetch().await.is_none());
+    assert_eq!(calls.load(Ordering::Relaxed), 1);
+    assert!(jobs.get("fired.slow.#0").await.unwrap().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_names_a_function_that_no_rule_calls() {
+    let mesh = Mesh::default();
+    let node = with_job(&mesh, FunctionOptions::new()).await;
+    let jobs = node.store("jobs").await.unwrap();
+    let status = async || {
+        format!(
+            "{:?}",
+            NodeHandle::from(&node).status_of(None).await.unwrap()
+        )
+    };
+    sleep(Duration::from_secs(1)).await;
+    jobs.set("rules", RULES.replace("call run", "call walk").as_str())
+        .await
+        .unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert!(
+        status()
+            .await
+            .contains("no rule calls function run any more")
+    );
+    let worker = Worker::new(&node, "a");
+    assert!(worker.finish(&worker.fetch().await.unwrap()).await);
+    node.store("main")
+        .await
+        .unwrap()
+        .set("jobs.b.n", 1)
+        .await
+        .unwrap();
+    assert!(worker.poll(&[]).await.is_none());
+    assert!(
+        status()
+            .await
+            .contains("workers wait for run, which no rule calls")
     );
 }

@@ -34,10 +34,29 @@ impl Ruled {
 
     /// Returns a problem for each function whose calls wait while it has no worker.
     pub(super) fn lacking_workers(&self) -> Vec<String> {
-        let problem = |(function, calls)| {
+        let is_called = |function: &str| {
+            (self.reasoner.iter()).any(|own| {
+                own.rules()
+                    .called()
+                    .into_iter()
+                    .any(|name| name == function)
+            })
+        };
+        let problem = |(function, calls): (&Text, usize)| {
+            if !is_called(function) {
+                return format!(
+                    "no rule calls function {function} any more, and {calls} of its calls wait: start a worker for it; or, to let \
+                     the present rules call instead, remove `pending.RULE.KEY`, and then the match's record in `fired.RULE`"
+                );
+            }
+            let mut workers = self.workers.iter();
+            let idle = workers.find(|(name, count)| **count > 0 && !is_called(name));
+            let hint =
+                idle.map(|(name, _)| format!("; workers wait for {name}, which no rule calls"));
             format!(
                 "function {function} has no worker, and {calls} of its calls wait: start a worker, or define it with \
-                 --function {function}=PROGRAM"
+                 --function {function}=PROGRAM{}",
+                hint.unwrap_or_default()
             )
         };
         self.unserved_calls().map(problem).collect()
@@ -61,13 +80,14 @@ impl Ruled {
 }
 
 /// Sets the options of each function that has pending calls, or that the active or the `next` rules call. Returns the number
-/// of workers for each of these functions that the process does not define.
+/// of workers for each of these functions that the process does not define, and for each function that has workers.
 pub(super) fn set_up_functions(
     reasoner: &mut Reasoner,
     next: Option<&Rules>,
     setup: &Setup,
 ) -> BTreeMap<String, usize> {
-    let mut counts = BTreeMap::new();
+    let connected = setup.workers.iter();
+    let mut counts = BTreeMap::from_iter(connected.map(|(name, own)| (name.clone(), own.count)));
     let Some(known) = &setup.functions else {
         return counts;
     };
