@@ -13,6 +13,8 @@ import { warn } from "./warnings.js";
 const AT_ONCE_MAX = 256;
 /** In UTF-8, a character takes up to three bytes, and a node takes a body of 2 MiB. */
 const ANSWER_CHARACTERS_MAX = 256 << 10;
+/** Half a surrogate pair in JSON, which a node cannot read. */
+const HALF_PAIR = /(?<!\\)(?:\\\\)*\\ud[89a-f]/;
 const ERROR_CHARACTERS_MAX = 1_000;
 /** A node answers a poll within 2 s. */
 const REQUEST_MS_MAX = 10_000;
@@ -115,10 +117,11 @@ export class CallWorker {
     }
     try {
       const answer = formatDocument(result ?? null);
-      if (answer.length <= ANSWER_CHARACTERS_MAX) return `{"done":${answer}}`;
+      if (answer.length <= ANSWER_CHARACTERS_MAX && !HALF_PAIR.test(answer)) return `{"done":${answer}}`;
     } catch {
       // The job is done, whatever it has returned.
     }
+    warn(`the result of ${key} is no document of up to 256 KiB, so the response is null; further such results are not logged`, this.#id);
     return '{"done":null}';
   }
 

@@ -33,7 +33,7 @@ test("a return acknowledges, an exception retries, and GiveUp abandons", LIMIT, 
   const working = jobs.work("run", (call) => {
     calls.push(call);
     if (call.id === "bad") throw new GiveUp("no such address");
-    if (call.id === "odd") return new Response();
+    if (call.id === "odd") return "\uD800";
     if (calls.filter(({ id }) => id === "flaky").length === 1) throw new Error("half a pair: \uD83D");
     return call.n instanceof Decimal;
   }, { signal: stop.signal });
@@ -44,7 +44,8 @@ test("a return acknowledges, an exception retries, and GiveUp abandons", LIMIT, 
   await working;
   assert.deepEqual(calls.map(({ id }) => id).sort(), ["bad", "flaky", "flaky", "odd"]);
   assert.equal(new Set(calls.map(({ key }) => key)).size, 3);
-  assert.equal(warnings.length, 2, warnings.join("\n"));
+  assert.match(warnings.join("\n"), /the response is null/);
+  assert.equal(warnings.length, 3, warnings.join("\n"));
 });
 
 test("a worker runs atOnce jobs, and finishes them after its signal", LIMIT, async (t) => {

@@ -168,8 +168,11 @@ class Jobs(Case):
 
         self.serve()
         self.work(run)
-        self.main.set("jobs", {name: {"n": 1} for name in ("bad", "object", "huge")})
-        wait_until(lambda: len(self.jobs.get("fired.run") or ()) == 2, "acknowledgements")
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("dhlrs") as logs:
+            self.main.set("jobs", {name: {"n": 1} for name in ("bad", "object", "huge")})
+            wait_until(lambda: len(self.jobs.get("fired.run") or ()) == 2, "acknowledgements")
+        self.assertEqual(sum("the response is null" in line for line in logs.output), 2)
         wait_until(lambda: "no such address" in str(self.jobs.get("failed.run")), "dead letter")
         self.assertEqual(self.status()["functions"]["run"]["calls"], 3)
 

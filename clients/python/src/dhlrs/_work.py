@@ -4,6 +4,7 @@ The node decides on retries. Each poll is also the heartbeat of the attempts tha
 """
 
 import asyncio
+import contextlib
 import inspect
 import logging
 import math
@@ -113,11 +114,11 @@ class Worker:
             why = why.encode(errors="replace").decode()
             return body_of({"give_up" if isinstance(error, GiveUp) else "retry": why})
         # The job is done, whatever it has returned.
-        try:
-            done = body_of({"done": encode(result)})
-        except TypeError, ValueError, ArithmeticError, RecursionError:
-            return b'{"done":null}'
-        return done if len(done) <= _ANSWER_BYTES_MAX else b'{"done":null}'
+        with contextlib.suppress(TypeError, ValueError, ArithmeticError, RecursionError):
+            if len(done := body_of({"done": encode(result)})) <= _ANSWER_BYTES_MAX:
+                return done
+        _log.warning("the result of %s is no document of up to 256 KiB: the response is null", key)
+        return b'{"done":null}'
 
 
 async def _report(driver: AsyncDriver, node: str, url: str, outcome: bytes) -> bool:
