@@ -107,10 +107,15 @@ fn is_of_own_user(request: &Parts) -> bool {
 }
 
 /// Returns the refusal of a request that has no principal.
-pub(crate) fn unknown_caller(options: &Options) -> Failure {
+pub(crate) fn unknown_caller(options: &Options, request: &Parts) -> Failure {
     if let Callers::With(tokens) = &options.callers {
         if tokens.is_empty() && options.jwt.is_none() {
             return no_token().hint("the node has no tokens: add one to the file of --http-tokens");
+        }
+        if bearer(request).is_some() {
+            return no_token().hint(
+                "the node does not know this token: compare it with the file of --http-tokens",
+            );
         }
         return no_token();
     }

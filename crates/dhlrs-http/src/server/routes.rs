@@ -125,7 +125,7 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let principal = match (access::principal(&api.options, &request), &api.users) {
         (Some(principal), _) => Ok(principal),
         (None, Some(users)) => Box::pin(users.admit(&mut request)).await,
-        (None, None) => Err(access::unknown_caller(&api.options)),
+        (None, None) => Err(access::unknown_caller(&api.options, &request)),
     };
     let revocable =
         |body| access::until_withdrawn(&api.options, &request, principal.as_ref().ok(), body);

@@ -535,3 +535,13 @@ async fn a_token_with_scopes_attaches_its_uploads_and_copies_its_files() {
         "newer"
     );
 }
+
+#[tokio::test]
+async fn the_hint_tells_a_wrong_token_from_none() {
+    let world = with_tokens().await;
+    let wrong = ["Authorization: Bearer wrong-0123456789abcde"];
+    for (headers, hint) in [(&wrong[..], "does not know"), (&[], "send the header")] {
+        let answer = world.ask_with("GET /v2/stores/main", headers, "").await;
+        assert!(answer.body.contains(hint), "{}", answer.body);
+    }
+}
