@@ -86,11 +86,12 @@ pub(super) fn long_forms(run: &Run<'_>, has_real_time: bool) -> Result<Tally, Xt
     let jobs = select(run, run.optimised()?, |_, group| {
         !matches!(group, Group::Elsewhere | Group::Topics) && group.has_real_time() == has_real_time
     })?;
-    Ok(runner::run(
-        run,
-        jobs.into_iter().map(Job::long),
-        runner::cores(),
-    ))
+    let workers = if has_real_time {
+        Group::Edge.workers()
+    } else {
+        runner::cores()
+    };
+    Ok(runner::run(run, jobs.into_iter().map(Job::long), workers))
 }
 
 /// Fails if no test is chosen, as after the renaming of a test.
