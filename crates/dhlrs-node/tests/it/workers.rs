@@ -284,7 +284,7 @@ async fn the_status_names_a_function_that_no_rule_calls() {
     let status = async || {
         format!(
             "{:?}",
-            NodeHandle::from(&node).status_of(None).await.unwrap()
+            NodeHandle::from(&node).report_of(None, true).await.unwrap()
         )
     };
     sleep(Duration::from_secs(1)).await;
