@@ -225,7 +225,9 @@ class Jobs(Case):
         next(watch)
         for running, status in ([], 503), (["attempt"], 200):
             poll = {"worker": "w", "at_once": 1, "running": running}
-            answer = httpx.post(f"{self.node.url}/v2/rules/jobs/work/run", json=poll, trust_env=False)
+            answer = httpx.post(
+                f"{self.node.url}/v2/rules/jobs/work/run", json=poll, trust_env=False
+            )
             self.assertEqual(answer.status_code, status)
 
     def test_a_worker_outlasts_a_node_that_lacks_its_store_for_a_while(self):

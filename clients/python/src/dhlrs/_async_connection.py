@@ -203,7 +203,12 @@ class AsyncDocumentStore:
                     await driver.run_lingering(claim.release(lock), caller)
 
     async def work(
-        self, function: str, handler: Handler, *, at_once: int = 1, stop: asyncio.Event | None = None
+        self,
+        function: str,
+        handler: Handler,
+        *,
+        at_once: int = 1,
+        stop: asyncio.Event | None = None,
     ) -> None:
         """An `async` handler runs in the event loop, and must not block it. Others get threads."""
         worker = Worker(self._address.work_url(function), handler, at_once, stop)
