@@ -161,7 +161,7 @@ def main() -> None:
             node.run("wait", f"//{store}/{bag}.o1")
             read(call, f"{node.url}/v2/stores/{store}", bag)
         use_special_features(call, node)
-        work(call, f"{node.url}/v2/rules/alarms/work/pack")
+        work(call, f"{node.url}/v2/rules/alarms/workers/pack")
         fail(call, node.url)
         monitor(call, node, van, member, signer, start("--require-auth --access keys"))
         check_coverage(call)

@@ -481,7 +481,7 @@ export class DocumentStore {
   async work(name, handler, { atOnce = 1, signal } = {}) {
     const [{ all, parse, user }, store] = [this.#nodes, /^\/v2\/stores\/(.*)/.exec(this.#tree)?.[1]];
     if (!all || !store) throw new TypeError("a worker must connect to the node that has the rule store");
-    await new CallWorker({ all, parse, user }, `/v2/rules/${store}/work/${encodeURIComponent(name)}`, handler, atOnce).run(signal);
+    await new CallWorker({ all, parse, user }, `/v2/rules/${store}/workers/${encodeURIComponent(name)}`, handler, atOnce).run(signal);
   }
 
   /**

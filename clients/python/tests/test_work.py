@@ -226,7 +226,7 @@ class Jobs(Case):
         for running, status in ([], 503), (["attempt"], 200):
             poll = {"worker": "w", "at_once": 1, "running": running}
             answer = httpx.post(
-                f"{self.node.url}/v2/rules/jobs/work/run", json=poll, trust_env=False
+                f"{self.node.url}/v2/rules/jobs/workers/run", json=poll, trust_env=False
             )
             self.assertEqual(answer.status_code, status)
 
@@ -265,7 +265,7 @@ class Jobs(Case):
         wait_until(lambda: any(map(reacts, members)), "leader")
         follower = next(member for member in members if not reacts(member))
         poll = {"worker": "w", "at_once": 1, "running": []}
-        refusal = httpx.post(f"{follower.url}/v2/rules/jobs/work/run", json=poll, trust_env=False)
+        refusal = httpx.post(f"{follower.url}/v2/rules/jobs/workers/run", json=poll, trust_env=False)
         self.assertEqual(refusal.status_code, 503)
         self.work(lambda call: done.add(call["id"]), at_once=2)
         main.set("jobs.before.n", 1)

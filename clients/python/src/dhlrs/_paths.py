@@ -106,7 +106,7 @@ class Address:
     def work_url(self, function: str) -> str:
         if self._node != "/v2":
             raise ValueError("a worker must connect to the node that has the rule store")
-        return f"/v2/rules/{self._store}/work/{_segment(function)}"
+        return f"/v2/rules/{self._store}/workers/{_segment(function)}"
 
 
 def _segment(text: str) -> str:

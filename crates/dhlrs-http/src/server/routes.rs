@@ -83,8 +83,8 @@ const ROUTES: &[(&str, Route)] = &[
         "/nodes/{machine}/{process}/transactions/{store}",
         Route::Transaction,
     ),
-    ("/rules/{store}/work/{function}", Route::Work),
-    ("/rules/{store}/work/{function}/{attempt}", Route::Work),
+    ("/rules/{store}/workers/{function}", Route::Work),
+    ("/rules/{store}/workers/{function}/{attempt}", Route::Work),
     ("/rules/{store}/evaluate", Route::Evaluation),
     (
         "/nodes/{machine}/{process}/rules/{store}/evaluate",

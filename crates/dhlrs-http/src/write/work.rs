@@ -1,4 +1,4 @@
-//! Handles `POST /v2/rules/STORE/work/FUNCTION[/ATTEMPT]`: a worker fetches calls, or settles an attempt.
+//! Handles `POST /v2/rules/STORE/workers/FUNCTION[/ATTEMPT]`: a worker fetches calls, or settles an attempt.
 
 use axum::body::Body;
 use axum::http::StatusCode;
@@ -38,7 +38,7 @@ pub(crate) async fn execute(
     let segments = segments.collect::<Result<Vec<_>, _>>()?;
     let [_, _, _, store, _, function, attempt @ ..] = &segments[..] else {
         return Err(Failure::usage(
-            "the URL must be /v2/rules/STORE/work/FUNCTION",
+            "the URL must be /v2/rules/STORE/workers/FUNCTION",
         ));
     };
     let (store, function) = (StoreName::new(store)?, function.to_string());

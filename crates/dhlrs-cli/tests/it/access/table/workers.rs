@@ -45,7 +45,7 @@ fn work_allows_the_calls_of_its_functions_and_nothing_else() {
         ));
         let address = node.http_address();
         for token in [TOKEN, &jwt(&world)] {
-            let functions = ["jobs/work/ida", "jobs/work/mail", "work/work/mail"];
+            let functions = ["jobs/workers/ida", "jobs/workers/mail", "work/workers/mail"];
             for (function, is_allowed) in functions.into_iter().zip(allowed) {
                 for rest in [
                     r#" {"worker":"a","at_once":0,"running":[]}"#,
