@@ -210,7 +210,7 @@ enum Happened {
     /// This rule's halt record was removed, so the rule resumes.
     Resumed(Text),
     /// A new rule set. If the flag is set, the rule set's current matches trigger no reactions.
-    Text(Rules, bool),
+    Text(Box<Rules>, bool),
 }
 
 /// A call that waits until its record is durable.

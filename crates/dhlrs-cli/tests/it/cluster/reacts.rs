@@ -84,7 +84,7 @@ fn reactions_over_a_replica_are_refused_without_the_option_unless_they_are_saved
     ] {
         let line =
             format!("serve --memory --listen ws://127.0.0.1:0 --store shop=replicated {stores}");
-        names_both(&world.dhlrs(&Vec::from_iter(line.split(' '))).fails(2));
+        names_both(world.dhlrs(&Vec::from_iter(line.split(' '))).fails(2));
     }
 
     let start = |rules: &str| {
@@ -100,8 +100,7 @@ fn reactions_over_a_replica_are_refused_without_the_option_unless_they_are_saved
     };
     let node = start("facts.rules");
     names_both(
-        &node
-            .dhlrs(&world, &["rules", "load", "//desk", "all.rules"])
+        node.dhlrs(&world, &["rules", "load", "//desk", "all.rules"])
             .fails(3),
     );
     node.kill();

@@ -69,7 +69,7 @@ impl Ruled {
                 let skips = attributes.as_ref().and_then(|own| own.get(SKIP_ATTRIBUTE));
                 let skips = skips == Some(&Value::Bool(true));
                 let rules = self.read_new_rules(cx, text)?;
-                Ok(Happened::Text(rules, skips))
+                Ok(Happened::Text(Box::new(rules), skips))
             }
             // A forward sends the attributes along with the rule text.
             Edit::SetAttributes { path, .. } if path.as_str() == RULES_NODE => {

@@ -214,7 +214,7 @@ impl Ruled {
         let step = match (happened, &mut self.reasoner) {
             (Happened::Text(rules, skips), _) => {
                 (self.file_problem, self.resumes) = (None, false);
-                return self.load(rules, skips, out);
+                return self.load(*rules, skips, out);
             }
             (_, None) | (Happened::Removed(_), _) => Step::default(),
             (Happened::Settled(errand, outcome), Some(reasoner)) => {
