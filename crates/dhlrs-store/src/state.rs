@@ -62,6 +62,8 @@ pub(crate) struct State {
     pub(crate) defect: Option<String>,
     /// The incarnation that this run of the process has started, if any.
     pub(crate) begins: Option<Incarnation>,
+    /// The revision at which this process continues a restored store. `None`: it has restored no owned store.
+    pub(crate) raised_revision: Option<u64>,
     /// Whether released commit groups may have been lost in a power loss before this process started.
     pub(crate) follows_power_cut: bool,
     /// Whether this process has already read the log to its end.
@@ -139,6 +141,7 @@ impl State {
             checkpoint: Checkpointing::default(),
             defect: None,
             begins: None,
+            raised_revision: None,
             follows_power_cut: false,
             was_open: false,
             continues_feed: false,

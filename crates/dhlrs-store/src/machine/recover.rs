@@ -237,7 +237,9 @@ impl Store {
         // The lost revisions were used as fencing tokens. No store produces a revision every microsecond, so the
         // current time in microseconds exceeds all of them.
         if (is_new || is_backup) && matches!(self.kind, Kind::Owned) {
-            let revision = now.wall_ms.saturating_mul(1_000);
+            // Readers may have seen the number even if a failed sync has lost its record.
+            let now_us = now.wall_ms.saturating_mul(1_000);
+            let revision = *state.raised_revision.get_or_insert(now_us);
             state.log_and_replay(Record::Raised { revision });
             self.serving.watches.begin_history(state.head.revision);
         }

@@ -152,26 +152,24 @@ fn a_restored_backup_begins_a_new_incarnation_even_if_the_first_sync_fails() {
     config.restored = true;
     bench.at_once = false;
     bench.restart_as(config, crate::bench::resolvers());
-    let begun = bench.revision().incarnation;
-    assert_ne!(begun, old);
+    let begun = bench.revision();
+    assert_ne!(begun.incarnation, old);
     bench.out = None;
     bench.handle(dhlrs_store::Input::PersistFailed {
         message: "no space left on device".to_owned(),
     });
     bench.at_once = true;
+    bench.now = bench.now.plus_ms(30);
     bench.recover();
     assert!(bench.store.is_open());
-    assert_eq!(
-        bench.revision().incarnation,
-        begun,
-        "somebody may have seen it"
-    );
+    assert_eq!(bench.revision(), begun, "somebody may have seen it");
+    assert_eq!(bench.set("b", 1), begun.number + 1);
     let refused = bench
         .ask(remote(), counted(session, 2, vec![set("a", 2)]))
         .unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::UnknownSession);
     bench.restart();
-    assert_eq!(bench.revision().incarnation, begun);
+    assert_eq!(bench.revision().incarnation, begun.incarnation);
 }
 
 #[test]
