@@ -9,7 +9,7 @@ use dhlrs::{
 };
 use dhlrs_bag::Content;
 use dhlrs_wire::ReadRow;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use tokio::time::timeout;
 
 use crate::Result;
@@ -300,7 +300,14 @@ async fn concluded(site: &Site) -> Result<Tree> {
     );
     let conclusions = read(&rules, "Seen").await?.0;
     let mut tree = Tree::default();
-    for seen in conclusions.as_object().ok_or("no conclusions")?.values() {
+    // A replica may keep a list of scalars as a bag. The rules then see its items too, but only the whole has an order.
+    let is_whole = |seen: &&Json| {
+        let items = seen["v"].as_array();
+        items.is_some_and(|items| !items.contains(&Json::Null))
+    };
+    let mut all = Vec::from_iter(conclusions.as_object().ok_or("no conclusions")?.values());
+    all.sort_by_key(is_whole);
+    for seen in all {
         *tree.at(seen["path"].as_str().ok_or("a conclusion has no path")?) = seen["v"].clone();
     }
     Ok(tree)
