@@ -338,7 +338,10 @@ impl Run {
                 tree.node(&bag.parse().unwrap())
                     .map_or(0, |own| own.children().count())
             };
-            if count("fired.tell") + count("pending.tell") < expected.len() {
+            // Rules that read no mirror have started over existing facts, and hold those matches.
+            let has_mirror = self.mirrors.keys().any(|(node, _)| *node == place.0);
+            let held = if has_mirror { 0 } else { count("old.tell") };
+            if count("fired.tell") + count("pending.tell") + held < expected.len() {
                 return Err(format!("{place:?} has not reacted to all of {expected:?}"));
             }
         }
