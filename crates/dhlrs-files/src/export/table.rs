@@ -284,6 +284,10 @@ impl TableWriter {
                 let why = "a table cannot hold a record that equals its header, because an import skips such a row";
                 return Err(FileError::unwritable(why));
             }
+            if cells.iter().all(|cell| cell.trim().is_empty()) {
+                let why = "a table cannot hold a record whose label and fields are all blank, because an import skips such a row";
+                return Err(FileError::unwritable(why));
+            }
             self.style.write_row(out, cells.into_iter())?;
         }
         Ok(self.changes)

@@ -77,7 +77,7 @@ fn key(random: &mut Random) -> String {
         return format!("k{}", random.below(5));
     }
     // A document takes `$dec` for a type tag.
-    text(random).replace("$dec", "dec")
+    text(random).replace("$dec", "cent")
 }
 
 fn scalar(random: &mut Random) -> Json {
@@ -175,6 +175,16 @@ async fn law(name: &str, is_typed: bool) {
         }
     }
     assert!(written > seeds / 20, "only {written} exports were written");
+}
+
+#[tokio::test]
+async fn a_table_refuses_a_record_that_an_import_would_skip_as_blank() {
+    let (_node, [store, _]) = both_kinds().await;
+    let records = Document::parse(r#"{"a": {"n": 1}, " ": {}}"#).unwrap();
+    let saved = store.set_document("t".parse().unwrap(), Action::set(records));
+    saved.await.unwrap();
+    let format = OutputFormat::of_file_name("a.csv").unwrap();
+    assert_eq!(export(&store, "t", format).await, None);
 }
 
 macro_rules! laws {
