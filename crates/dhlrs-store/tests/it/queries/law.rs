@@ -71,7 +71,8 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
         law.asker.strong.clear();
         law.asker.step(store, Input::Strong(input));
     };
-    for seed in 0..repetitions(2, 100) {
+    let (seeds, mut revisions) = (repetitions(2, 100), 0);
+    for seed in 0..seeds {
         let [leader, follower] =
             &mut [(); 2].map(|()| Store::strong(config(true), resolvers()).unwrap());
         let (leading, following) = (&mut Law::new(seed, leader), &mut Law::new(seed, follower));
@@ -126,9 +127,12 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
             leading.check(leader);
             following.check(follower);
         }
-        assert!(follower.revision().number > 5);
+        assert!(counter > 5, "seed {seed}: {counter} commits");
         assert_eq!(follower.revision(), leader.revision());
+        revisions += follower.revision().number;
     }
+    // After an edit that makes a list of the records, the store may refuse most further edits of a seed.
+    assert!(revisions > 10 * seeds, "{revisions} revisions");
 }
 
 struct Law {
