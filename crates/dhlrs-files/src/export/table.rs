@@ -284,7 +284,7 @@ impl TableWriter {
                 let why = "a table cannot hold a record that equals its header, because an import skips such a row";
                 return Err(FileError::unwritable(why));
             }
-            if cells.iter().all(|cell| cell.trim().is_empty()) {
+            if cells.iter().all(|cell| cell.chars().all(is_blank)) {
                 let why = "a table cannot hold a record whose label and fields are all blank, because an import skips such a row";
                 return Err(FileError::unwritable(why));
             }
@@ -413,7 +413,7 @@ fn formula_parts(text: &str) -> impl Iterator<Item = (&str, bool)> {
     let parts = text.split_inclusive([';', ',', '\t', '\r', '\n']);
     parts.enumerate().map(move |(at, part)| {
         let is_formula = if at == 0 {
-            let start = text.trim_start_matches('\'').trim_start_matches(is_blank);
+            let start = text.trim_start_matches(|c| c == '\'' || is_blank(c));
             start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
         } else {
             let start = part.trim_start_matches('\'');
