@@ -12,6 +12,8 @@ use crate::Wrong;
 
 /// The release of PyPI that has CLIPS 6.4.2.
 const PACKAGE: &str = "clipspy==1.0.6";
+/// The newest Python for which [`PACKAGE`] has a wheel.
+const PYTHON_VERSION: &str = include_str!(".python-version");
 const REACTIONS_MAX: u64 = 10_000_000;
 
 /// A fact: its type, and its fields by name.
@@ -123,7 +125,8 @@ pub(crate) fn python() -> Result<PathBuf, Wrong> {
         false => Err(format!("{command:?} has failed").into()),
     };
     if !python.exists() {
-        done(Command::new("python3").args(["-m", "venv"]).arg(&folder))?;
+        let program = format!("python{}", PYTHON_VERSION.trim());
+        done(Command::new(program).args(["-m", "venv"]).arg(&folder))?;
     }
     done(Command::new(&python).args(["-m", "pip", "install", "--quiet", PACKAGE]))?;
     Ok(python)
