@@ -17,7 +17,7 @@ use crate::port::strong::Role;
 pub(crate) struct Setup {
     /// The configuration of the rules that produce the store's nodes. `None`: the process configures no rules.
     pub(crate) ruling: Option<Ruling>,
-    /// The reactions per minute to which each rule is slowed. `None`: rules halt at the rate limit.
+    /// The reactions per minute to which each rule is slowed. `None`: the default, unless the store has a brake.
     pub(crate) pace: Option<std::num::NonZeroU64>,
     /// The functions of the process, keyed by name. `None`: they are unknown.
     pub(crate) functions: Option<BTreeMap<String, FunctionOptions>>,

@@ -198,7 +198,7 @@ impl Store {
     /// Whether this process executes the reactions of the store's rules. `None`: the store has no rules.
     #[must_use]
     pub fn takes_workers(&self) -> Option<bool> {
-        self.kind.rules().map(Ruled::takes_workers)
+        self.kind.rules().map(Ruled::reacts)
     }
 
     /// Records the workers of a function that the process does not define. The rules act on it at the next input.

@@ -265,7 +265,7 @@ impl Ruled {
         let marks = self
             .absent
             .is_empty()
-            .then(|| self.note_beginning(&tree, &rules));
+            .then(|| self.note_beginning(&tree, &rules, beginners.is_some()));
         let step = self.first_step(cx, now, rules, skips, beginners)?;
         let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;

@@ -16,7 +16,7 @@ use crate::state::State;
 
 impl Ruled {
     /// Whether this process executes the reactions of the rules.
-    pub(super) fn reacts(&self) -> bool {
+    pub(crate) fn reacts(&self) -> bool {
         if let Some(leading) = &self.leading {
             return leading.reacts();
         }

@@ -132,9 +132,15 @@ impl Ruled {
     }
 
     /// Returns the edits that record the first step of a rule set. A leader records its text in its strong store.
-    pub(super) fn note_beginning(&mut self, tree: &Snapshot, rules: &Rules) -> Vec<GuardedEdit> {
+    /// `is_new_text`: the rule set has not reacted here before, as [`beginners`](Self::beginners) has found.
+    pub(super) fn note_beginning(
+        &mut self,
+        tree: &Snapshot,
+        rules: &Rules,
+        is_new_text: bool,
+    ) -> Vec<GuardedEdit> {
         let next = if self.leading.is_none() {
-            self.beginners(tree, rules).map(|_| self.text_mark())
+            is_new_text.then(|| self.text_mark())
         } else if mark(tree) == Some(NEW) {
             // The cluster may elect its leader after the first writes.
             Some(

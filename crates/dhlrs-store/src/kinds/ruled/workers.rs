@@ -19,11 +19,6 @@ pub struct Workers {
 }
 
 impl Ruled {
-    /// Whether this process has calls for workers.
-    pub(crate) fn takes_workers(&self) -> bool {
-        self.reacts()
-    }
-
     /// Lets the rules start calls for the present workers.
     pub(crate) fn note_workers(&mut self, setup: &Setup) {
         if let Some(reasoner) = &mut self.reasoner {
