@@ -47,7 +47,7 @@ pub const PAIRS_MAX: u64 = 200_000_000;
 /// The default rate limit of a rule, in reactions per minute. A rule store uses it as the [pace](crate::Reasoner::set_pace).
 pub const REACTIONS_MAX: u64 = 1_000;
 
-/// The maximum size in bytes of the JSON of an object or a nested list that a call carries. A larger one is Null.
+/// The maximum size in bytes of the JSON of an object or a nested list that a call carries. A call with a larger one fails.
 pub const ARGUMENT_BYTES_MAX: usize = 256 << 10;
 
 /// The longest time in ms for which the call of a match waits for a replica to catch up.

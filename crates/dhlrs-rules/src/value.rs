@@ -17,9 +17,8 @@ pub(crate) use builtin::Builtin;
 pub(crate) use calendar::is_zone;
 pub(crate) use convert::{convert, json_fields, number_beside};
 pub(crate) use device_time::device_time;
-pub(crate) use document::flat;
-pub(crate) use document::is_unfit;
 pub use document::{argument_of_bag, argument_to_json, is_document, unfit_argument};
+pub(crate) use document::{flat, is_unfit};
 pub(crate) use exact_sum::ExactSum;
 pub(crate) use fallback::Fallback;
 pub(crate) use order::{

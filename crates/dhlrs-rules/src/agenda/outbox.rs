@@ -298,8 +298,8 @@ impl Outbox {
     /// Records the delivery of a call in the next call of its sequence.
     pub(super) fn free_next(&mut self, key: Key, time: i64) -> Option<()> {
         let sequence = self.calls.get(&key)?.sequence;
-        let mut calls = self.sequences.range((sequence, 0)..=(sequence, u64::MAX));
-        self.calls.get_mut(calls.nth(1)?.1)?.freed_at = Some(time);
+        let next = self.calls_of(sequence).nth(1)?;
+        self.calls.get_mut(&next)?.freed_at = Some(time);
         Some(())
     }
 
@@ -395,10 +395,14 @@ impl Outbox {
         rests.filter(|until| *until > time).chain(retry).min()
     }
 
-    /// Returns the oldest call of a sequence.
+    /// Returns the calls of a sequence, the oldest first.
+    fn calls_of(&self, sequence: Key) -> impl Iterator<Item = Key> {
+        let calls = self.sequences.range((sequence, 0)..=(sequence, u64::MAX));
+        calls.map(|(_, key)| *key)
+    }
+
     fn head(&self, sequence: Key) -> Option<Key> {
-        let mut calls = self.sequences.range((sequence, 0)..=(sequence, u64::MAX));
-        calls.next().map(|(_, key)| *key)
+        self.calls_of(sequence).next()
     }
 
     fn move_to(&mut self, key: Key, place: CallStage) {
