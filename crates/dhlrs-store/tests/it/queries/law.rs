@@ -131,7 +131,7 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
         assert_eq!(follower.revision(), leader.revision());
         revisions += follower.revision().number;
     }
-    // After an edit that makes a list of the records, the store may refuse most further edits of a seed.
+    // A commit may change nothing, so one seed can have few revisions.
     assert!(revisions > 10 * seeds, "{revisions} revisions");
 }
 
