@@ -124,6 +124,11 @@ pub enum Outcome {
         /// The pause, in ms.
         pause_ms: u64,
     },
+    /// The function works, but the recipient of this call is absent. The call is retried, and other calls do not pause.
+    Unreceived {
+        /// The error.
+        why: Text,
+    },
     /// The store or the function rejected the reaction permanently.
     Refused {
         /// The error.

@@ -133,6 +133,10 @@ impl Agenda {
             }
             Outcome::NoAnswer { why } | Outcome::Full { why } => (why, 0),
             Outcome::RetryAfter { why, pause_ms } => (why, pause_ms),
+            Outcome::Unreceived { why } => {
+                self.outbox.answered(&function);
+                (why, 0)
+            }
             Outcome::Written { .. } | Outcome::Changed | Outcome::Unavailable => {
                 (Text::new("the function is unavailable"), 0)
             }
@@ -187,9 +191,11 @@ impl Agenda {
             call_key(call.of, call.from),
             call.function
         );
+        let cause = self.outbox.last_error(key).map(|why| format!(": {why}"));
         let why = format!(
-            "it has expired, because it was not delivered within {:?}",
-            Duration::from_millis(age_ms_max)
+            "it has expired, because it was not delivered within {:?}{}",
+            Duration::from_millis(age_ms_max),
+            cause.unwrap_or_default()
         );
         self.give_up(now, key, &named, &why);
         true

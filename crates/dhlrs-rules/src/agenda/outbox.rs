@@ -303,6 +303,10 @@ impl Outbox {
         Some(())
     }
 
+    pub(super) fn last_error(&self, key: Key) -> Option<&Text> {
+        Some(&self.calls.get(&key)?.failing.as_ref()?.1)
+    }
+
     pub(super) fn freed_at(&self, key: Key) -> Option<i64> {
         self.calls.get(&key)?.freed_at
     }

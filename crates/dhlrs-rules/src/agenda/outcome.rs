@@ -57,6 +57,7 @@ impl Agenda {
         }
         if let Outcome::NoAnswer { why }
         | Outcome::RetryAfter { why, .. }
+        | Outcome::Unreceived { why }
         | Outcome::Full { why }
         | Outcome::Refused { why } = &outcome
         {
@@ -108,7 +109,9 @@ impl Agenda {
                 self.pause(target, time);
                 self.try_again(now, key, None);
             }
-            Outcome::NoAnswer { why } | Outcome::RetryAfter { why, .. } => {
+            Outcome::NoAnswer { why }
+            | Outcome::RetryAfter { why, .. }
+            | Outcome::Unreceived { why } => {
                 self.pause(target, time);
                 self.try_again(now, key, Some(why));
             }

@@ -509,3 +509,16 @@ fn a_function_with_a_limit_takes_no_place_of_the_others() {
         assert_eq!((count("high"), count("note")), (limit, 16));
     }
 }
+
+#[test]
+fn absent_recipients_pause_no_other_call() {
+    let mut plant = Plant::new(PUMPS);
+    for id in 0..10 {
+        plant.step(0, pump(&id.to_string(), 9));
+    }
+    let why = "no subscriber".into();
+    assert_eq!(plant.told(0, &Outcome::Unreceived { why }).len(), 10);
+    plant.step(0, pump("present", 9));
+    assert_eq!(plant.told(0, &done()), ["present 9"]);
+    assert_eq!(plant.told(1, &done()).len(), 10);
+}
