@@ -99,6 +99,16 @@ impl Store {
         self.serving.forwards.note_problems(kinds);
     }
 
+    /// Whether the store cannot tell that a bag node is missing: it is a replica or a mirror that has never caught up.
+    #[must_use]
+    pub fn is_incomplete(&self) -> bool {
+        match &self.kind {
+            Kind::Replicated(replica) => replica.is_incomplete(&self.state),
+            Kind::Mirror(_) => !self.state.published.standing.is_complete,
+            Kind::Owned | Kind::Ruled(_) | Kind::Strong(_) => false,
+        }
+    }
+
     /// Returns the status of the store, without its backlogs and indexes. `O(forwards)`.
     #[must_use]
     pub fn status(&self) -> StoreStatus {

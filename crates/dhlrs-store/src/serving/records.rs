@@ -12,6 +12,8 @@ use crate::serving::forward::translate::{Way, regions};
 
 /// The attribute with the time at which a reading arrived.
 pub const STAMP: &str = "at";
+/// The attribute with the text in which a device has sent a number, if the number prints differently.
+pub const SPELLING: &str = "spelling";
 
 /// The maximum number of nodes in a list that a `**` pattern publishes as one record. Each change repeats the whole list.
 const LIST_NODES_MAX: usize = 4_096;

@@ -28,6 +28,10 @@ impl Replicated {
         }
     }
 
+    pub(crate) fn is_incomplete(&self, state: &State) -> bool {
+        self.replica.facts.has_caught_up == Some(false) && state.dialled.expected > 0
+    }
+
     /// Refuses a caller's write that depends on a missing bag node, until the replica has caught up.
     pub(crate) fn check_caught_up(
         &mut self,
@@ -35,9 +39,10 @@ impl Replicated {
         intent: &Intent,
     ) -> Result<(), Refusal> {
         self.note_caught_up(cx);
-        let is_incomplete =
-            self.replica.facts.has_caught_up == Some(false) && cx.state.dialled.expected > 0;
-        if !is_incomplete || !intent.is_of_caller() || !intent.edits.iter().any(needs_missing) {
+        if !self.is_incomplete(cx.state)
+            || !intent.is_of_caller()
+            || !intent.edits.iter().any(needs_missing)
+        {
             return Ok(());
         }
         let message = format!(

@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, List, Snapshot, Text, Value, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules, argument_of_bag, unfit_argument};
+use dhlrs_rules::{
+    Changes, FactField, FactType, FieldKind, Origin, Rules, argument_of_bag, unfit_argument,
+};
 use dhlrs_wire::status_view::MismatchView;
 
 use crate::kinds::ruled::sources::{Seen, Sources};
 use crate::port::Revised;
 use crate::serving::forward::translate::regions;
-use crate::serving::records::{Paths, Recorded, STAMP};
+use crate::serving::records::{Paths, Recorded, SPELLING, STAMP};
 
 /// The nodes that are facts of one type.
 #[derive(Debug)]
@@ -66,6 +68,11 @@ impl Facts {
                 let attribute = attribute.and_then(|query| query.names().next());
                 let found = node.and_then(|node| match attribute {
                     Some(name) => node.attribute(&name).cloned(),
+                    None if field.kind() == FieldKind::Text
+                        && let Some(text) = spelling(node) =>
+                    {
+                        Some(text.clone())
+                    }
                     None => node
                         .stored_value()
                         .cloned()
@@ -148,6 +155,17 @@ impl Facts {
                 })
             })
     }
+}
+
+/// Returns the spelling of a number. `None`: it has none, or a later write has changed the number.
+fn spelling(node: BagNode<'_>) -> Option<&Value> {
+    let text = node.attribute(SPELLING)?;
+    let number: f64 = text.as_text()?.trim_ascii().parse().ok()?;
+    let is_current = match node.stored_value()? {
+        Value::Null => number.is_nan(),
+        stored => *stored == Value::Float(number),
+    };
+    is_current.then_some(text)
 }
 
 /// Returns the items of a list as a query sees them, with null for each non-scalar item. `None`: the bag is not a list,
