@@ -142,9 +142,19 @@ fn usage(error: &clap::Error, config_file: Option<PathBuf>) -> Failure {
     let text = text.strip_prefix("error: ").unwrap_or(&text).trim_end();
     let (message, rest) = text.split_once("\n\n").unwrap_or((text, ""));
     let kind = own.map_or(FailureKind::Usage, Failure::kind);
+    let value = error
+        .get(clap::error::ContextKind::InvalidValue)
+        .map(ToString::to_string);
+    let has_login = value.is_some_and(|value| {
+        value
+            .split_once("://")
+            .is_some_and(|(_, rest)| rest.contains('@'))
+    });
     let mut failure = match own {
         // This message already quotes the address, truncated if necessary.
         Some(own) if kind == FailureKind::BadAddress => Failure::new(kind, own.to_string()),
+        // Clap would quote a URL with its password.
+        Some(own) if has_login => Failure::new(kind, own.to_string()),
         _ => Failure::new(kind, message),
     };
     if let Some(file) = config_file {

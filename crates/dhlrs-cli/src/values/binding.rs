@@ -513,9 +513,11 @@ impl FromStr for TopicOption {
 }
 
 fn topic_url(text: &str, url: &str, hint: &str) -> Result<TransportUrl, Failure> {
-    let url: TransportUrl = url
-        .parse()
-        .map_err(|cause| usage(text, format!("{cause}"), hint))?;
+    let url: TransportUrl = url.parse().map_err(|cause| {
+        // The URL may contain a password.
+        let shown = if url.contains('@') { "…" } else { text };
+        usage(shown, format!("{cause}"), hint)
+    })?;
     if !is_mqtt(url.scheme()) {
         url.topic()
             .map_err(|cause| usage(text, format!("{cause}"), hint))?;
