@@ -90,6 +90,7 @@ fn topic(topic: &TopicStatus) -> Json {
         row["last_message_age_ms"] = last_message_age(counts)
             .map(|age| age.as_millis() as u64)
             .into();
+        row["granted"] = json!(counts.granted);
     }
     row["phase"] = json!(topic.phase);
     row

@@ -10,3 +10,9 @@ pub(crate) fn random_bytes() -> Result<[u8; 32], NodeError> {
     })?;
     Ok(bytes)
 }
+
+pub(crate) fn random_seed() -> Result<u64, NodeError> {
+    Ok(u64::from_le_bytes(
+        *random_bytes()?.first_chunk().unwrap_or(&[0; 8]),
+    ))
+}

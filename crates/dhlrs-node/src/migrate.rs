@@ -1,4 +1,4 @@
-//! Reads the file `store-options` of 0.1: a line `STORE OPTION...` for each replica with saved options.
+//! Finds the state of 0.1: the file `store-options`, and the sessions at MQTT brokers.
 
 use std::fs;
 use std::io;
@@ -9,8 +9,22 @@ use dhlrs_storage::file_names::STORE_OPTIONS;
 
 use crate::disk::text_file;
 use crate::setup::part::{Part, SetupPart};
+use crate::topics::TopicTask;
+use crate::topics::messages::client_id;
+use crate::topics::messages::levels::TopicMap;
 
-/// Returns the saved options in the file beside `setup`.
+/// Returns the client id that 0.1 had for a `--consume`. 0.1 had no placeholders.
+pub(crate) fn mqtt_client(task: &TopicTask, map: &TopicMap) -> Option<String> {
+    let (node, pattern) = (task.node().to_string(), map.plain_pattern()?);
+    Some(client_id(&[
+        &node,
+        task.store.as_str(),
+        &pattern,
+        &map.filter,
+    ]))
+}
+
+/// Returns the saved options in the file beside `setup`. It has a line `STORE OPTION...` for each replica.
 pub(crate) fn store_options(setup: &Path) -> io::Result<Vec<SetupPart>> {
     let text = text_file::read(&setup.with_file_name(STORE_OPTIONS))?;
     let lines = text_file::parse_lines(STORE_OPTIONS, &text.unwrap_or_default(), parse);

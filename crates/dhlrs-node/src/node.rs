@@ -8,6 +8,7 @@ pub(crate) mod joining;
 mod shards;
 mod start;
 mod store_plan;
+mod topic_tasks;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
 //! Broker topics. Each topic has a task that publishes a store's changes to the topic, or consumes commands from it.
+//! The topics of an MQTT broker share one task.
 
 mod batch_builder;
 mod command;
@@ -65,7 +66,7 @@ impl From<TransportError> for End {
 }
 
 /// The purpose for which a store uses a topic.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TopicUse {
     /// A publication, identified by its index in the store.
     Changes(usize),
@@ -73,6 +74,8 @@ pub(crate) enum TopicUse {
     Commands,
     /// The messages of devices, from a broker like MQTT.
     Messages,
+    /// Retained messages for devices, at a broker like MQTT.
+    State,
     /// The events of the store's replicas.
     Replicas,
 }
@@ -133,7 +136,7 @@ impl TopicTask {
     }
 
     /// The name under which the store writes. All members of a cluster use the same name.
-    fn node(&self) -> &NodeName {
+    pub(crate) fn node(&self) -> &NodeName {
         self.lead
             .and(self.shared.any.as_ref())
             .unwrap_or(&self.shared.node)
@@ -151,7 +154,9 @@ impl TopicTask {
                     publishing::run(self, publication, &mut progress).await
                 }
                 TopicUse::Commands => consuming::run(self, &mut progress).await,
-                TopicUse::Messages => messages::receiving::run(self, &mut progress).await,
+                TopicUse::Messages | TopicUse::State => {
+                    End::Stopped("the URL does not refer to an MQTT broker".to_owned())
+                }
                 TopicUse::Replicas => replicating::run(self, &mut progress).await,
             };
             if progress.records > before {
@@ -182,7 +187,7 @@ impl TopicTask {
                 End::Store(why) => (TransportErrorKind::Unavailable, Some(why)),
                 End::Stopped(why) => {
                     let used_for = match self.used_for {
-                        TopicUse::Changes(_) => "published",
+                        TopicUse::Changes(_) | TopicUse::State => "published",
                         TopicUse::Commands | TopicUse::Messages => "consumed",
                         TopicUse::Replicas => "used",
                     };
@@ -255,7 +260,7 @@ impl TopicTask {
         progress.is_waiting = phase == PartPhase::Waiting;
         progress.told_at = Some(Instant::now());
         let used_for = match self.used_for {
-            TopicUse::Changes(_) => "publish",
+            TopicUse::Changes(_) | TopicUse::State => "publish",
             TopicUse::Commands | TopicUse::Messages => "consume",
             TopicUse::Replicas => "replicate",
         };
@@ -269,7 +274,8 @@ impl TopicTask {
             waiting: progress.lag,
             refused: progress.refused,
             phase,
-            counts: matches!(self.used_for, TopicUse::Messages).then_some(progress.counts),
+            counts: matches!(self.used_for, TopicUse::Messages | TopicUse::State)
+                .then_some(progress.counts),
         };
         let number = self.number;
         let publication = match self.used_for {

@@ -12,12 +12,23 @@ use crate::connection::{default_port, has_tls};
 
 const NEEDS_VERSION_5: &str =
     "Mosquitto supports MQTT 5 from version 1.6, and devices can still use 3.1.1";
+const TWO_USERS: &str = "check that all options spell the broker alike, and that no other node has a copy of this data \
+    directory or, without one, the same --name";
 
-pub(crate) fn of_connecting(url: &TransportUrl, cause: ConnectionError) -> TransportError {
+pub(crate) fn of_connecting(
+    url: &TransportUrl,
+    cause: ConnectionError,
+    has_login: bool,
+) -> TransportError {
     let (kind, why) = match cause {
+        ConnectionError::ConnectionRefused(Code::BadUserNamePassword | Code::NotAuthorized) if has_login => (
+            Denied,
+            "the broker refuses the login: correct `user` or `password` in the --credentials file and restart, or give \
+             this user access at the broker".to_owned(),
+        ),
         ConnectionError::ConnectionRefused(Code::BadUserNamePassword | Code::NotAuthorized) => {
             let remedy = Credentials::remedy(url, default_port(url));
-            (Denied, format!("the broker refuses the login: {remedy}"))
+            (Denied, format!("the broker refuses the login, which has no user: {remedy}"))
         }
         ConnectionError::ConnectionRefused(
             Code::UnsupportedProtocolVersion | Code::RefusedProtocolVersion,
@@ -60,18 +71,19 @@ pub(crate) fn of_connection(url: &TransportUrl, cause: &ConnectionError) -> Tran
             ..
         }) => closed(
             url,
-            "another process has taken over the session: give each node its own --name",
+            format!("another connection has taken over the session: {TWO_USERS}"),
         ),
         // Mosquitto gives no reason when another client takes over the session.
         ConnectionError::MqttState(StateError::ConnectionAborted) => closed(
             url,
-            "the broker has closed the connection; if this repeats, check that no other node has the same --name",
+            format!("the broker has closed the connection; if this repeats, {TWO_USERS}"),
         ),
         ConnectionError::MqttState(
             StateError::OutgoingPacketTooLarge { .. }
             | StateError::ServerDisconnect {
                 reason_code:
                     DisconnectReasonCode::MalformedPacket
+                    | DisconnectReasonCode::NotAuthorized
                     | DisconnectReasonCode::TopicNameInvalid
                     | DisconnectReasonCode::PacketTooLarge,
                 ..
@@ -79,7 +91,7 @@ pub(crate) fn of_connection(url: &TransportUrl, cause: &ConnectionError) -> Tran
         ) => TransportError::new(
             BadRecord,
             format!(
-                "{}: the broker cannot take this message: {cause}",
+                "{}: the broker has closed the connection because of a message or a filter: {cause}",
                 url.authority()
             ),
         ),

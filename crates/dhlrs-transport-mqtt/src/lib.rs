@@ -17,14 +17,15 @@
 //! # }
 //! ```
 //!
-//! It serves `StoreOptions::consume` and `NodeBuilder::command_function`. MQTT has no log, so it carries neither links nor
-//! published topics.
+//! It serves `StoreOptions::consume`, `StoreOptions::publish` and `NodeBuilder::command_function`. MQTT has no log, so it
+//! carries neither links nor the events of replicas.
 
 mod builder;
 mod connection;
+mod empty_session;
 mod error;
-mod publisher;
-mod subscriber;
+mod receiver;
+mod sender;
 mod tls;
 mod transport;
 

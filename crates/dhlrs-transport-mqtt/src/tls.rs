@@ -37,7 +37,12 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
             let private = PrivateKeyDer::from_pem_file(key).map_err(unusable(key))?;
             builder
                 .with_client_auth_cert(chain, private)
-                .map_err(unusable(certificate))
+                .map_err(|cause| match cause {
+                    rustls::Error::InvalidCertificate(why) => {
+                        unusable(certificate)(dhlrs_dial::defect(&why))
+                    }
+                    other => unusable(certificate)(other),
+                })
         }
         _ => Err(unusable("the client certificate")(
             "a client certificate needs both `certificate` and `key`",

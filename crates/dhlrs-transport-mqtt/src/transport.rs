@@ -4,20 +4,17 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Listener, MessageBroker, OutgoingMessage, Subscription, Transport, TransportError,
-    TransportErrorKind, TransportUrl,
+    BrokerSession, Channel, Listener, MessageBroker, Transport, TransportError, TransportErrorKind,
+    TransportUrl,
 };
 
 use crate::MqttBuilder;
 use crate::connection::Options;
-use crate::publisher::Publishers;
-use crate::subscriber::Subscriber;
 
-/// The transport for `mqtt://` and `mqtt+tls://`. Clones share their connections.
+/// The transport for `mqtt://` and `mqtt+tls://`.
 #[derive(Clone, Debug, Default)]
 pub struct MqttTransport {
     options: Arc<Options>,
-    publishers: Arc<Publishers>,
 }
 
 impl MqttTransport {
@@ -36,7 +33,6 @@ impl MqttTransport {
     pub(crate) fn from_options(options: Options) -> Self {
         Self {
             options: Arc::new(options),
-            publishers: Arc::default(),
         }
     }
 }
@@ -58,25 +54,12 @@ impl Transport for MqttTransport {
 
 #[async_trait]
 impl MessageBroker for MqttTransport {
-    async fn subscribe(
+    async fn open(
         &self,
         url: &TransportUrl,
         client: &str,
-        filter: &str,
-    ) -> Result<Box<dyn Subscription>, TransportError> {
-        let options = self.options.for_client(url, client).await?;
-        Ok(Box::new(Subscriber::open(url, options, filter).await?))
-    }
-
-    async fn publish(
-        &self,
-        url: &TransportUrl,
-        client: &str,
-        message: OutgoingMessage,
-    ) -> Result<(), TransportError> {
-        self.publishers
-            .publish(&self.options, url, client, message)
-            .await
+    ) -> Result<BrokerSession, TransportError> {
+        self.options.open(url, client).await
     }
 }
 

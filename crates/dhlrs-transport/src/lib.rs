@@ -66,7 +66,11 @@ pub use memory::{
     MemoryEndpoint, MemoryLink, MemoryOptions, MemoryPubSub,
 };
 #[doc(hidden)]
-pub use messages::{IncomingMessage, MessageBroker, OutgoingMessage, Retention, Subscription};
+pub use messages::{
+    Arrival, BrokerSession, FilterAnswer, FilterRequest, IncomingMessage, MessageBroker,
+    MessagePurpose, MessageReceiver, MessageSender, OutgoingMessage, PublishOutcome,
+    SubscribeOptions,
+};
 pub use pubsub::{DATAGRAM_BYTES_MAX, Mailbox, PubSub, connect_over, listen_over};
 pub use queue::{
     Delivery, FrameReceiver, FrameSender, QUEUE_BYTES_MAX, QUEUE_FRAMES_MAX, QueueLimits, Queued,

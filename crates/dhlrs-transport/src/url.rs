@@ -145,6 +145,11 @@ impl TransportUrl {
         else {
             return Ok(());
         };
+        if transport.messages().is_some() {
+            return Err(bad(format!(
+                "{self}: leave out ?{name}, because an MQTT URL cannot have options"
+            )));
+        }
         let known = declared.iter().map(|name| format!(", ?{name}"));
         Err(bad(format!(
             "{self}: unknown ?{name}: the supported options are ?key=KEY{}",
@@ -251,7 +256,12 @@ impl FromStr for TransportUrl {
         };
         check_scheme(scheme)?;
         if rest.contains('#') {
-            return Err(bad(format!("{text:?}: leave out the fragment (#)")));
+            let remedy = if scheme.starts_with("mqtt") {
+                "leave out `#`, and end the pattern with `**`, as in 'main/home.**=mqtt://HOST/home'"
+            } else {
+                "leave out the fragment (#)"
+            };
+            return Err(bad(format!("{text:?}: {remedy}")));
         }
         let (rest, query) = match rest.split_once('?') {
             Some((rest, query)) => (rest, Some(query)),

@@ -130,8 +130,8 @@ pub use search::{
 pub use slice::{PieceKey, SliceMessage};
 pub use source::{ArchivedRecords, MovedRecords, SOURCE_PROBLEMS_MAX, SenderId, SourceReport};
 pub use status::{
-    AirtimeReport, ForwardStatus, HistoryStart, LineReport, MessageCounts, PartPhase, PeerStatus,
-    RouteStatus, Status, StoreStatus, TopicStatus,
+    AirtimeReport, BrokerGrant, ForwardStatus, HistoryStart, LineReport, MessageCounts, PartPhase,
+    PeerStatus, RouteStatus, Status, StoreStatus, TopicStatus,
 };
 pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};

@@ -214,9 +214,9 @@ kinds! {
     /// A saved topic is not used, because the start has omitted it.
     TopicPaused, "topic_paused",
         "restart the node with the option that `dhlrs setup list` shows; to end it, run `dhlrs setup drop` and restart";
-    /// Within the last day, a message of an MQTT broker could not be stored.
+    /// Within the last day, a message from or to an MQTT broker was refused or may have been missed.
     MessagesLost, "messages_lost",
-        "correct the sender, the broker or the pattern of --consume; the log names each refused topic, and other messages are not affected";
+        "if the message names no remedy, correct the sender, the published record or the option; the log names each refused topic";
     /// A mirror is incomplete, stale, or cannot follow its source.
     MirrorFailing, "mirror_failing",
         "if the message names no remedy, check that the source is running and is connected; `dhlrs mirror` has the details";

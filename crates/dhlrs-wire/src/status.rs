@@ -186,7 +186,7 @@ pub struct TopicStatus {
     pub refused: u64,
     /// The phase of publishing or consuming.
     pub phase: PartPhase,
-    /// The counts of a subscription to an MQTT broker. `None`: the topic is of another kind.
+    /// The counts of a topic at an MQTT broker. `None`: the topic is of another kind.
     pub counts: Option<MessageCounts>,
 }
 
@@ -205,15 +205,28 @@ impl TopicStatus {
     }
 }
 
-/// The messages of a subscription since the start of the node.
+/// The messages of a topic at an MQTT broker since the start of the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageCounts {
-    /// The number of messages received.
+    /// The number of messages received or sent.
     pub messages: u64,
     /// The number of messages that the broker has sent again.
     pub repeats: u64,
     /// When the last message arrived that was not a retained replay. `None`: none has.
     pub last: Option<Timestamp>,
+    /// The terms of the last connection. `None`: the broker has granted no subscription, or the topic is published.
+    pub granted: Option<BrokerGrant>,
+}
+
+/// The terms on which an MQTT broker serves a subscription.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokerGrant {
+    /// The highest QoS of a message.
+    pub qos: u8,
+    /// The time in seconds for which the broker keeps the session of the absent node.
+    pub session_s: u64,
+    /// The number of retained messages that the broker has replayed.
+    pub replayed: u64,
 }
 
 /// The state of one link.

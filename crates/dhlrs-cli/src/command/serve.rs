@@ -210,6 +210,8 @@ pub struct ServeArgs {
     ///
     /// Each record contains the path of a bag node and its value as JSON. If the pattern contains **, each individual value is a
     /// separate record. Otherwise a record contains a matching bag node with everything below it.
+    ///
+    /// With mqtt://, each match is one retained message: 'fleet/desired.{id}=mqtt://localhost/dev/{id}/desired'.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub publish: Vec<TopicOption>,
     /// Consumes write commands from a broker topic, and applies them to the store (repeatable)
@@ -218,7 +220,8 @@ pub struct ServeArgs {
     /// removes the bag node. Each value gets its time of arrival in the attribute `at`, so an equal reading is a change too.
     ///
     /// With mqtt://HOST/TOPIC, each message below TOPIC is stored, and its levels are the labels:
-    /// 'plant/devices.*=mqtt://localhost/zigbee2mqtt'.
+    /// 'plant/devices.*=mqtt://localhost/zigbee2mqtt'. Placeholders choose the levels:
+    /// 'plant/sensors.{id}=mqtt://localhost/tele/{id}/SENSOR'.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub consume: Vec<TopicOption>,
     /// Changes nothing: each consumed value gets its time of arrival

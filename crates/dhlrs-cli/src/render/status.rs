@@ -3,7 +3,8 @@
 use dhlrs_json::time_text;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    BacklogReport, IndexReport, PartPhase, Problems, SourceReport, Status, StoreStatus, TopicStatus,
+    BacklogReport, BrokerGrant, IndexReport, PartPhase, Problems, SourceReport, Status,
+    StoreStatus, TopicStatus,
 };
 
 /// Formats a count with a singular or plural noun: `1 node`, `2 nodes`.
@@ -206,7 +207,16 @@ fn topic_lines(topics: &[TopicStatus]) -> Vec<String> {
             _ if let Some(counts) = &topic.counts => {
                 let age = dhlrs_json::last_message_age(counts).map(|age| format!(", the last {} s ago", age.as_secs())).unwrap_or_default();
                 let (messages, repeats, refused) = (counted(counts.messages, "message"), counts.repeats, topic.refused);
-                format!("topic       {url} -> {store}/{pattern} {state}, {messages}, {repeats} repeated, {refused} refused{age}")
+                let granted = counts.granted.map(|granted| {
+                    let BrokerGrant { qos, session_s, replayed } = granted;
+                    format!("; granted QoS {qos}, a session of {session_s} s, {replayed} replayed")
+                });
+                let granted = granted.unwrap_or_default();
+                if topic.used_for == "publish" {
+                    format!("topic       {store}/{pattern} -> {url} {state}, {messages}, {refused} refused{age}")
+                } else {
+                    format!("topic       {url} -> {store}/{pattern} {state}, {messages}, {repeats} repeated, {refused} refused{age}{granted}")
+                }
             }
             "consume" => format!(
                 "topic       {url} -> {store}/{pattern} {state}{position}, {} refused",

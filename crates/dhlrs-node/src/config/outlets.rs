@@ -120,6 +120,11 @@ impl StoreOptions {
             .collect()
     }
 
+    /// The publications that have a cursor and a backlog in the store. MQTT gets only the latest values.
+    pub(crate) fn logged_publications(&self) -> impl Iterator<Item = &(Pattern, String)> {
+        self.publications.iter().filter(|(_, url)| !is_mqtt(url))
+    }
+
     /// The patterns whose changes are forwarded or published.
     #[doc(hidden)]
     pub fn sent_patterns(&self) -> impl Iterator<Item = &Pattern> {
@@ -148,6 +153,10 @@ pub(crate) fn topic_options(url: &str) -> TopicOptions {
         shown: url.as_ref().map(ToString::to_string).unwrap_or_default(),
         keeps_history: url.as_ref().is_some_and(TransportUrl::history),
     }
+}
+
+pub(crate) fn is_mqtt(url: &str) -> bool {
+    url.starts_with("mqtt://") || url.starts_with("mqtt+tls://")
 }
 
 /// Returns the name under which a store keeps the cursor of a topic. Additional servers and `?history` in the URL do

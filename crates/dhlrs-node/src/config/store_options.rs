@@ -440,6 +440,8 @@ impl StoreOptions {
     /// A topic has one publisher, and reflects the store's content even after either side has lost
     /// data. If the pattern contains `**`, each scalar is a record. Otherwise each matching bag
     /// node, with its descendants, is a record.
+    ///
+    /// With MQTT, as in `publish("desired.{id}", "mqtt://HOST/dev/{id}/desired")`, each match is one retained message.
     #[must_use]
     pub fn publish(self, pattern: &str, url: &str) -> Self {
         self.change(|options| {
@@ -466,8 +468,9 @@ impl StoreOptions {
     /// command is executed once, as one revision, in the order of the topic. A command that can never succeed goes to the dead-letter
     /// topic `TOPIC-refused`, with the reason.
     ///
-    /// With `mqtt://HOST/TOPIC`, the levels below `TOPIC` are the labels below the fixed beginning of the pattern. Each message is
-    /// stored at least once, with its time of arrival in the attribute `at`.
+    /// With `mqtt://HOST/TOPIC`, the levels below `TOPIC` are the labels below the fixed beginning of the pattern. Placeholders
+    /// choose the levels, as in `consume("sensors.{id}", "mqtt://HOST/tele/{id}/SENSOR")`. Each message is stored at least once,
+    /// with its time of arrival in the attribute `at`.
     #[must_use]
     pub fn consume(self, pattern: &str, url: &str) -> Self {
         self.change(|options| {

@@ -444,7 +444,8 @@ impl NodeBuilder {
     /// Registers a function that publishes each call to an MQTT broker, such as `mqtt://localhost/zigbee2mqtt/{id}/set`.
     ///
     /// Arguments fill the `{…}` of the topic, and the others form a JSON object. A sole argument `payload` is sent as it is.
-    /// Unless the options say otherwise, calls are ordered, and expire after a minute.
+    /// Unless the options say otherwise, the calls to one topic are ordered, and a call that no device has received expires
+    /// after a minute.
     pub fn command_function(mut self, name: &str, url: &str, options: FunctionOptions) -> Self {
         self.command_functions
             .insert(name.to_owned(), (url.to_owned(), options));

@@ -6,13 +6,15 @@ use dhlrs_path::{NodeName, Path, Pattern, StoreName};
 use dhlrs_store::{ForwardMode, Reacts, StoreCatalog};
 use dhlrs_transport::{Registry, TransportUrl};
 
+use crate::config::outlets::is_mqtt;
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::DataDirectory;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::net::transports::{message_broker, url};
 use crate::topics::TopicUse;
-use crate::topics::messages::levels::{TopicMap, are_nested};
+use crate::topics::messages::levels::{TopicMap, placeholder};
+use crate::topics::messages::port::server_of;
 
 /// Refuses options that a cluster member does not support. Returns the name that addresses any member of the cluster.
 /// `None`: the node has no strong store.
@@ -189,8 +191,17 @@ pub(super) fn topics(
             let url = url(registry, text).map_err(NodeError::connecting)?;
             if message_broker(registry, &url).is_some() {
                 let topic = (name.clone(), pattern.clone(), url, used_for);
-                topics.push(subscription(topic, &topics)?);
+                topics.push(at_message_broker(
+                    topic,
+                    &topics,
+                    options.kind.cluster().is_some(),
+                )?);
                 continue;
+            }
+            if let Some(name) = pattern.step_texts().find_map(placeholder) {
+                let message =
+                    format!("{url}: only MQTT has placeholders: write `*` instead of {{{name}}}");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             if url.history() && matches!(used_for, TopicUse::Replicas) {
                 let message = format!(
@@ -230,6 +241,25 @@ pub(super) fn topics(
     Ok(topics)
 }
 
+/// Refuses a publication to MQTT from a store in memory. A store checks its other publications itself.
+pub(super) fn check_retained(
+    stores: &[StoreOptions],
+    has_directory: bool,
+) -> Result<(), NodeError> {
+    let is_in_memory = |options: &&StoreOptions| {
+        (options.in_memory || !has_directory) && options.kind.cluster().is_none()
+    };
+    let mut published = stores
+        .iter()
+        .filter(is_in_memory)
+        .flat_map(|options| &options.publications);
+    published.find(|(_, url)| is_mqtt(url)).map_or(Ok(()), |(_, url)| {
+        let message = format!("{url}: a store in memory cannot publish, because it is empty after each start, and would \
+            clear its topics: keep it in a data directory");
+        Err(NodeError::new(NodeErrorKind::Config, message))
+    })
+}
+
 /// Returns the topics of the stores that are not `running`. Their brokers need not be supported by this build.
 pub(super) fn paused_topics(
     stores: &[StoreOptions],
@@ -240,7 +270,8 @@ pub(super) fn paused_topics(
         let name = options.name.clone()?;
         for (pattern, text, used_for) in topic_uses(options)? {
             let url: TransportUrl = text.parse().map_err(NodeError::connecting)?;
-            let is_published = |used_for: &TopicUse| matches!(used_for, TopicUse::Changes(_));
+            let is_published =
+                |used_for: &TopicUse| matches!(used_for, TopicUse::Changes(_) | TopicUse::State);
             let is_same = |other: &Topic| {
                 (&other.0, &other.1, &other.2) == (&name, &pattern, &url)
                     && is_published(&other.3) == is_published(&used_for)
@@ -257,40 +288,70 @@ pub(super) fn paused_topics(
 fn topic_uses(options: &StoreOptions) -> Result<Vec<(Pattern, &str, TopicUse)>, NodeError> {
     let whole = Pattern::subtree_of(&Path::default())
         .map_err(|error| NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error))?;
-    let published = (options.publications.iter().enumerate())
+    let published = (options.logged_publications().enumerate())
         .map(|(number, (pattern, url))| (pattern.clone(), url.as_str(), TopicUse::Changes(number)));
-    let consumed = (options.consumed.iter())
-        .map(|(pattern, url)| (pattern.clone(), url.as_str(), TopicUse::Commands));
+    let retained = options.publications.iter().filter(|(_, url)| is_mqtt(url));
+    let retained = retained.map(|(pattern, url)| (pattern.clone(), url.as_str(), TopicUse::State));
+    let consumed = options.consumed.iter().map(|(pattern, url)| {
+        let used_for = if is_mqtt(url) {
+            TopicUse::Messages
+        } else {
+            TopicUse::Commands
+        };
+        (pattern.clone(), url.as_str(), used_for)
+    });
     let replicated =
         (options.topics.iter()).map(|url| (whole.clone(), url.as_str(), TopicUse::Replicas));
-    Ok(published.chain(consumed).chain(replicated).collect())
+    Ok(published
+        .chain(retained)
+        .chain(consumed)
+        .chain(replicated)
+        .collect())
 }
 
 pub(super) type Topic = (StoreName, Pattern, TransportUrl, TopicUse);
 
-/// Validates the use of a topic at an MQTT broker.
-fn subscription(
+/// Validates the use of a topic at an MQTT broker. The shards of a cluster publish different records of one pattern.
+fn at_message_broker(
     (store, pattern, url, used_for): Topic,
     others: &[Topic],
+    is_sharded: bool,
 ) -> Result<Topic, NodeError> {
-    let is_same = |other: &Topic| (&other.0, &other.1, &other.2) == (&store, &pattern, &url);
-    let is_nested = |other: &Topic| {
-        other.0 == store && matches!(other.3, TopicUse::Messages) && are_nested(&other.1, &pattern)
+    let wrong = |why: &str| NodeError::new(NodeErrorKind::Config, format!("{url}: {why}"));
+    let used_for = match used_for {
+        TopicUse::Commands | TopicUse::Messages => TopicUse::Messages,
+        TopicUse::State => TopicUse::State,
+        _ => {
+            return Err(wrong(
+                "MQTT keeps no log, so it cannot carry the events of a store",
+            ));
+        }
     };
-    let mistake = match used_for {
-        TopicUse::Commands if others.iter().any(is_nested) => Some(format!("{pattern} overlaps the pattern \
-            of another --consume, so their messages would erase each other: consume each into its own bag")),
-        TopicUse::Commands if others.iter().any(is_same) => Some("it is specified twice for one pattern".to_owned()),
-        TopicUse::Commands => TopicMap::new(&pattern, &url).err(),
-        _ => Some("MQTT keeps no log, so a store can only consume from it; send commands with a --function".to_owned()),
-    };
-    match mistake {
-        Some(why) => Err(NodeError::new(
-            NodeErrorKind::Config,
-            format!("{url}: {why}"),
-        )),
-        None => Ok((store, pattern, url, TopicUse::Messages)),
+    let map = TopicMap::new(&pattern, &url).map_err(|why| wrong(&why))?;
+    let is_published = used_for == TopicUse::State;
+    if is_published && map.is_deep() {
+        return Err(wrong(
+            "each match is one retained message, so the pattern must not have `**`: write it as in \
+            'fleet/desired.{id}=mqtt://HOST/dev/{id}/desired', or send commands with a --function",
+        ));
     }
+    let alike = others
+        .iter()
+        .filter(|other| other.3 == used_for && server_of(&other.2) == server_of(&url));
+    for (its_store, its_pattern, its_url, _) in alike {
+        let its_map = TopicMap::new(its_pattern, its_url).map_err(|why| wrong(&why))?;
+        if *its_store == store && its_map == map {
+            return Err(wrong("it is specified twice for one pattern"));
+        }
+        let is_shard = is_sharded && its_map == map;
+        if is_published && map.shares_topics_with(&its_map) && !is_shard {
+            return Err(wrong(&format!(
+                "{its_store}/{its_pattern} publishes to the same topics, so each would clear the \
+                messages of the other: give each its own topics"
+            )));
+        }
+    }
+    Ok((store, pattern, url, used_for))
 }
 
 /// Returns the configured stores, and the stores found in the data directory.

@@ -13,6 +13,7 @@ use dhlrs_link::KeyTenure;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
 use dhlrs_rules::FunctionOptions;
+use dhlrs_storage::file_names::FORMAT;
 use dhlrs_store::ControlKeeper;
 use dhlrs_transport::{Registry, TransportUrl};
 use futures_util::future::BoxFuture;
@@ -37,7 +38,7 @@ use crate::config::store_options::StoreOptions;
 use crate::disk::blobs::BlobDisk;
 use crate::disk::usage::DiskUsage;
 use crate::disk::{DISK_INPUTS_MAX, DataDirectory, Disks};
-use crate::entropy::random_bytes;
+use crate::entropy::{random_bytes, random_seed};
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::{AdminCall, COMMANDS_MAX};
 use crate::mailbox::neighbours::Neighbours;
@@ -55,7 +56,8 @@ use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
-use crate::node::store_plan::{PlannedTopics, StorePlan};
+use crate::node::store_plan::StorePlan;
+use crate::node::topic_tasks::TopicTasks;
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
@@ -64,8 +66,8 @@ use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 use crate::setup::merging::Merge;
 use crate::supervisor::Tasks;
-use crate::topics::TopicTask;
 use crate::topics::messages::commands;
+use crate::topics::messages::port::Ports;
 
 /// How long a new root-key node that dials peers waits to learn whether a control log already
 /// exists.
@@ -88,14 +90,16 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let listens = urls(&registry, &builder.listens)?;
     check_link_options(&connects, &listens)?;
     let resolvable = resolvable(&builder)?;
+    let is_used_dir = real_dir(&builder).is_some_and(|dir| dir.join(FORMAT).is_file());
     let data: Option<Arc<dyn DataDirectory>> = match &builder.data_dir {
         Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?.into()),
         None => None,
     };
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity));
+    let mut ports = Ports::new();
     for (name, (url, options)) in take(&mut builder.command_functions) {
-        let function = commands::function(&name, (&url, options), &registry, &builder.started)?;
+        let function = commands::function(&name, (&url, options), &registry, &mut ports)?;
         builder.functions.insert(name, function);
     }
     let mut engine = engine(&builder, &identity)?;
@@ -190,7 +194,13 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             follow_system_memory(ends.shared.clone()),
         );
     }
-    spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
+    let topic_tasks = TopicTasks {
+        shared: &ends.shared,
+        registry: &network.registry,
+        dir: real_dir(&builder),
+        is_used_dir,
+    };
+    topic_tasks.spawn(&mut outside, plan.topics, ports)?;
     outside.service(
         "a collector of attributions",
         collect_attributions(stores.node.clone()),
@@ -522,39 +532,6 @@ fn spawn_history_upkeep(outside: &mut Tasks, builder: &NodeBuilder, node: &NodeH
     };
     let upkeep = Upkeep::new(dir.to_owned(), builder.member_dir.clone(), builder.history);
     outside.task("the upkeep of history", upkeep.run(node.shared.clone()));
-}
-
-fn spawn_topics(
-    outside: &mut Tasks,
-    topics: PlannedTopics,
-    shared: &Arc<Shared>,
-    network: &Network,
-) -> Result<(), NodeError> {
-    let PlannedTopics { running, paused } = topics;
-    let first_paused = running.len();
-    for (number, (store, pattern, url, used_for)) in running.into_iter().chain(paused).enumerate() {
-        let task = TopicTask {
-            shared: shared.clone(),
-            registry: network.registry.clone(),
-            number,
-            store,
-            pattern,
-            url,
-            used_for,
-            is_paused: number >= first_paused,
-            seed: random_seed()?,
-            warned: Default::default(),
-            lead: None,
-        };
-        outside.task("the task of a topic", task.run());
-    }
-    Ok(())
-}
-
-fn random_seed() -> Result<u64, NodeError> {
-    Ok(u64::from_le_bytes(
-        *random_bytes()?.first_chunk().unwrap_or(&[0; 8]),
-    ))
 }
 
 /// Returns the resolvers that are available to every store.

@@ -10,8 +10,8 @@ use crate::disk::DataDirectory;
 use crate::error::NodeError;
 use crate::node::builder::NodeBuilder;
 use crate::node::checks::{
-    Topic, check_exact_forwards, check_member, check_rules, paused_topics, stores, topics,
-    warn_of_lacking_targets,
+    Topic, check_exact_forwards, check_member, check_retained, check_rules, paused_topics, stores,
+    topics, warn_of_lacking_targets,
 };
 use crate::node::shards::spread_forwards;
 use crate::setup::merging::Merge;
@@ -49,6 +49,7 @@ impl StorePlan {
             .unwrap_or_default();
         check_rules(&mut stores, &stored)?;
         check_exact_forwards(&stores)?;
+        check_retained(&stores, data.is_some())?;
         warn_of_lacking_targets(&builder.name, &stores);
         let any = check_member(&stores, listens, builder.root_key.is_some())?;
         setup.take_given(&builder.name, builder.history, &mut stores);

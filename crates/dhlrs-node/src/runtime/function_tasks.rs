@@ -31,9 +31,18 @@ pub struct FunctionCall {
 #[error("{message}")]
 pub struct FunctionError {
     message: String,
-    is_final: bool,
-    /// The retry delay that the function requested. `None`: the rule store chooses the delay.
-    pause: Option<Duration>,
+    retry: Retry,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Retry {
+    Never,
+    /// The rule store chooses the delay.
+    Soon,
+    /// The function has requested this delay.
+    After(Duration),
+    /// Like `Soon`, but the function works for other recipients.
+    Unreceived,
 }
 
 type Code = dyn Fn(FunctionCall) -> BoxFuture<'static, Result<String, FunctionError>> + Send + Sync;
@@ -104,8 +113,7 @@ impl FunctionError {
     pub fn passing(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
-            is_final: false,
-            pause: None,
+            retry: Retry::Soon,
         }
     }
 
@@ -114,7 +122,7 @@ impl FunctionError {
     #[must_use]
     pub fn retry_after(message: impl Into<String>, pause: Duration) -> Self {
         Self {
-            pause: Some(pause),
+            retry: Retry::After(pause),
             ..Self::passing(message)
         }
     }
@@ -124,8 +132,15 @@ impl FunctionError {
     pub fn last(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
-            is_final: true,
-            pause: None,
+            retry: Retry::Never,
+        }
+    }
+
+    /// The recipient of this call is absent. The call is retried, and other calls do not pause.
+    pub(crate) fn unreceived(message: String) -> Self {
+        Self {
+            message,
+            retry: Retry::Unreceived,
         }
     }
 }
@@ -252,10 +267,14 @@ impl Function {
             },
             Ok(Err(error)) => {
                 let why = error.message.into();
-                match (error.is_final, error.pause.map(crate::clock::ms)) {
-                    (true, _) => Outcome::Refused { why },
-                    (false, Some(pause_ms)) => Outcome::RetryAfter { why, pause_ms },
-                    (false, None) => Outcome::NoAnswer { why },
+                match error.retry {
+                    Retry::Never => Outcome::Refused { why },
+                    Retry::Soon => Outcome::NoAnswer { why },
+                    Retry::After(pause) => Outcome::RetryAfter {
+                        why,
+                        pause_ms: crate::clock::ms(pause),
+                    },
+                    Retry::Unreceived => Outcome::Unreceived { why },
                 }
             }
             Err(_) => {

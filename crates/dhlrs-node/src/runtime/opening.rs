@@ -70,6 +70,7 @@ impl Driver {
             )
         };
         let inputs = opener.inputs.upgrade().ok_or_else(no_disks)?;
+        let publications = Vec::from_iter(options.logged_publications().cloned());
         let durable = opener.data.as_deref().filter(|_| !options.in_memory);
         let name = options.name?;
         let entropy = engine.entropy_for(&name);
@@ -103,8 +104,7 @@ impl Driver {
         config.bindings = options.bindings;
         config.forwards = options.forwards;
         let mut outlets = options.outlets;
-        outlets.topics = options
-            .publications
+        outlets.topics = publications
             .iter()
             .map(|(_, url)| topic_options(url))
             .collect();
@@ -127,8 +127,7 @@ impl Driver {
             let what = format!("store {name}: {error}");
             NodeError::caused_by(NodeErrorKind::Config, what, error)
         })?;
-        let publications = options.publications.iter();
-        let publications = publications.map(|(pattern, url)| Publication {
+        let publications = publications.iter().map(|(pattern, url)| Publication {
             pattern: pattern.clone(),
             topic: topic_name(url),
         });

@@ -470,6 +470,7 @@ pub(super) fn is_final(error: &Error) -> bool {
                 | Kind::Invalid
                 | Kind::ResolverGuard
                 | Kind::UnderOverlay
+                | Kind::NoBlob
         )
     };
     !error.outcome_unknown() && error.refusal().is_some_and(is_final)

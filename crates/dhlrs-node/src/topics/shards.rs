@@ -3,10 +3,11 @@
 use dhlrs_path::Path;
 use dhlrs_store::cluster_layout::MAPS;
 
+use crate::config::outlets::is_mqtt;
 use crate::config::store_options::StoreOptions;
 
 /// Copies each publication that reaches the maps to the further shards, unless a shard publishes that pattern. A topic has one
-/// publisher, so shard N gets the topic `TOPIC-shard-N`.
+/// publisher, so shard N gets the topic `TOPIC-shard-N`. With MQTT, each record has its own topic.
 pub(crate) fn spread_publications(stores: &mut [StoreOptions]) {
     let mut shards = stores
         .iter_mut()
@@ -18,9 +19,12 @@ pub(crate) fn spread_publications(stores: &mut [StoreOptions]) {
         for (pattern, url) in &first.publications {
             if pattern.intersects_subtree(&maps) && own.iter().all(|(own, _)| own != pattern) {
                 let (topic, options) = url.split_at(url.find('?').unwrap_or(url.len()));
-                shard
-                    .publications
-                    .push((pattern.clone(), format!("{topic}-shard-{number}{options}")));
+                let url = if is_mqtt(url) {
+                    url.clone()
+                } else {
+                    format!("{topic}-shard-{number}{options}")
+                };
+                shard.publications.push((pattern.clone(), url));
             }
         }
     }

@@ -392,6 +392,11 @@ fn status() -> Status {
                 messages: 3,
                 repeats: 1,
                 last: Some(Timestamp::from_ns(7)),
+                granted: Some(dhlrs_wire::BrokerGrant {
+                    qos: 1,
+                    session_s: 60,
+                    replayed: 2,
+                }),
             }),
             ..Default::default()
         }],

@@ -26,8 +26,11 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
         .map(|topic| &topic.url)
         .chain(replicated)
         .try_for_each(|url| check_scheme(url, &BROKERS))?;
-    if topics().any(|topic| !is_mqtt(topic.url.scheme())) && args.memory {
-        let why = "--publish and --consume need a data directory: an in-memory store is empty after each start, so a restart \
+    let mut consumed = args.consume.iter();
+    let needs_directory =
+        !args.publish.is_empty() || consumed.any(|topic| !is_mqtt(topic.url.scheme()));
+    if needs_directory && args.memory {
+        let why = "--publish needs a data directory, and so does --consume except with MQTT: an in-memory store is empty after each start, so a restart \
          would clear its topics too";
         return Err(Failure::new(FailureKind::Usage, why).hint("leave out --memory"));
     }

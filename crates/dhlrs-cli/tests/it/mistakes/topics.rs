@@ -27,7 +27,7 @@ fn a_broker_that_the_build_lacks() {
 #[cfg(feature = "nats")]
 #[test]
 fn a_publication_that_would_forget() {
-    let mistake = (2, "usage", "need a data directory", "--memory");
+    let mistake = (2, "usage", "needs a data directory", "--memory");
     alone(
         &World::new(),
         &serve(&["--memory", "--publish", PUBLISH]),

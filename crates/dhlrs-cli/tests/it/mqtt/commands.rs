@@ -1,7 +1,7 @@
 //! Calls of rules as messages to devices.
 
 use super::Gateway;
-use super::mosquitto::Mosquitto;
+use super::broker::Broker;
 use crate::world::World;
 
 const RULES: &str = r#"
@@ -11,7 +11,7 @@ fact Toggle(device = "") at "main/toggles.{id}"
 rule "toggle" per t when t: Toggle() then call plain(id: t.device, payload: "TOGGLE")
 "#;
 
-fn gateway(broker: &Mosquitto, options: &[&str]) -> Gateway {
+fn gateway(broker: &Broker, options: &[&str]) -> Gateway {
     let world = World::new();
     world.file("shop.rules", RULES);
     let relay = format!("relay={}", broker.url("t/{id}/set"));
@@ -39,7 +39,7 @@ fn order(gateway: &Gateway, id: &str, device: &str) {
 
 #[test]
 fn commands_are_ordered_expire_and_are_neither_retained_nor_consumed() {
-    let Some(broker) = Mosquitto::new() else {
+    let Some(broker) = Broker::new() else {
         return;
     };
     let gateway = gateway(&broker, &[]);
@@ -54,7 +54,7 @@ fn commands_are_ordered_expire_and_are_neither_retained_nor_consumed() {
         assert!(expiry_s.parse::<u32>().unwrap() <= 60, "{line}");
         rest.to_owned()
     }));
-    // Only the calls of one function are ordered.
+    // Only the calls to one topic are ordered.
     lines.retain(|line| line != "1 0 t/lamp/POWER TOGGLE");
     let expected = (0..20).map(|id| format!(r#"1 0 t/siren/set {{"state":"ON","order":"o{id}"}}"#));
     assert_eq!(lines, Vec::from_iter(expected));
@@ -66,7 +66,7 @@ fn commands_are_ordered_expire_and_are_neither_retained_nor_consumed() {
 
 #[test]
 fn an_object_is_sent_as_plain_json() {
-    let Some(broker) = Mosquitto::new() else {
+    let Some(broker) = Broker::new() else {
         return;
     };
     let gateway = gateway(&broker, &[]);
@@ -81,7 +81,7 @@ fn an_object_is_sent_as_plain_json() {
 
 #[test]
 fn an_argument_is_exactly_one_level() {
-    let Some(broker) = Mosquitto::new() else {
+    let Some(broker) = Broker::new() else {
         return;
     };
     let gateway = gateway(&broker, &[]);
@@ -97,7 +97,7 @@ fn an_argument_is_exactly_one_level() {
 
 #[test]
 fn a_command_that_has_expired_during_an_outage_is_not_sent() {
-    let Some(mut broker) = Mosquitto::new() else {
+    let Some(mut broker) = Broker::new() else {
         return;
     };
     let gateway = gateway(&broker, &["--function-options", "relay:expires=1s"]);
@@ -114,4 +114,42 @@ fn a_command_that_has_expired_during_an_outage_is_not_sent() {
     let mut device = broker.subscribe("t/+/+", "%t");
     gateway.run(&["set", "//main/toggles.a", "lamp"]);
     assert_eq!(device.line().trim_end(), "t/lamp/POWER");
+}
+
+#[test]
+fn a_command_waits_for_its_device_and_absent_ones_block_no_other() {
+    let Some(broker) = Broker::new() else {
+        return;
+    };
+    let world = World::new();
+    world.file("shop.rules", RULES);
+    let relay = format!("--function=relay={}", broker.url("t/{id}/set"));
+    let plain = format!("--function=plain={}", broker.url("t/{id}/POWER"));
+    let options = [
+        &relay,
+        &plain,
+        "--store=main",
+        "--store=rules=rules:shop.rules",
+        "--function-options=plain:expires=3s",
+    ];
+    broker.retain("t/replayed", "1");
+    let gateway = Gateway::within(world, &broker, "in.*", &options);
+    // Until then, a command waits for the node's own subscription to end.
+    gateway.await_replay(1);
+    for id in 0..8 {
+        order(&gateway, &format!("o{id}"), &format!("away{id}"));
+    }
+    order(&gateway, "long", &"x".repeat(70_000));
+    gateway.run(&["set", "//main/toggles.a", "lamp"]);
+    gateway.run(&["wait", "//rules/failed.toggle.#0"]);
+    let failed = gateway.run(&["get", "//rules/failed"]);
+    assert!(
+        failed.contains("1 to 65535 bytes")
+            && failed.contains("no device is subscribed to t/lamp/POWER"),
+        "{failed}"
+    );
+
+    let mut device = broker.subscribe("t/away3/set", "%t");
+    assert_eq!(device.line().trim_end(), "t/away3/set");
+    assert_eq!(broker.connections().len(), 1);
 }

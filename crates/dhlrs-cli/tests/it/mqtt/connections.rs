@@ -10,7 +10,7 @@ use dhlrs_process_testkit::until;
 use dhlrs_transport_testkit::TlsMaterial;
 
 use super::Gateway;
-use super::mosquitto::Mosquitto;
+use super::broker::Broker;
 use crate::desk::says;
 use crate::world::World;
 
@@ -33,7 +33,7 @@ fn reports(gateway: &Gateway, words: &str) {
 fn a_broker_with_tls_takes_a_password_and_a_client_certificate() {
     let (server, client) = (TlsMaterial::new(), TlsMaterial::new());
     let [port] = dhlrs_broker_testkit::free_ports().unwrap();
-    let Some(broker) = Mosquitto::with(|world| {
+    let Some(broker) = Broker::with(|world| {
         world.file("passwords", PASSWORDS);
         world.file("clients.pem", &client.ca);
         world.file("cert.pem", &server.cert);
@@ -67,7 +67,7 @@ fn a_broker_with_tls_takes_a_password_and_a_client_certificate() {
     start(&server.ca, login).wait("in.a", "1");
     reports(
         &start(&server.ca, &login.replace("secret", "wrong")),
-        "refuses the login",
+        "correct `user` or `password`",
     );
     reports(&start(&client.ca, login), "certificate is invalid");
     reports(
@@ -100,7 +100,27 @@ fn options_that_mqtt_cannot_serve_stop_the_start() {
     let world = World::new();
     let outer = "main/z.*=mqtt://127.0.0.1:1/z";
     for (option, value, words) in [
-        ("--consume", "main/z.*.state=mqtt://127.0.0.1:1/z", "erase"),
+        (
+            "--consume",
+            "main/z.{id}=mqtt://127.0.0.1:1/z/{id}",
+            "twice",
+        ),
+        (
+            "--consume",
+            "main/in.*=mqtt://127.0.0.1:1/t/*",
+            "into the pattern",
+        ),
+        ("--consume", "main/in.*=mqtt://127.0.0.1:1/t/#", "with `**`"),
+        (
+            "--consume",
+            "main/in.{id}=mqtt://127.0.0.1:1/t",
+            "{id} as a whole level",
+        ),
+        (
+            "--publish",
+            "main/out.*=mqtt://127.0.0.1:1/d",
+            "same topics",
+        ),
         (
             "--consume",
             "main/in.*=mqtt://127.0.0.1:1/$share/g/t",
@@ -111,7 +131,7 @@ fn options_that_mqtt_cannot_serve_stop_the_start() {
         (
             "--consume",
             "main/in.*=mqtt://127.0.0.1:1/t/+",
-            "not one level",
+            "into the pattern",
         ),
         (
             "--consume",
@@ -132,9 +152,56 @@ fn options_that_mqtt_cannot_serve_stop_the_start() {
             "ws://127.0.0.1:0",
             "--consume",
             outer,
+            "--publish",
+            "main/siren=mqtt://127.0.0.1:1/d/siren",
             option,
             value,
         ];
         says(&world.dhlrs(&words_of_node), 2, &[words]);
     }
+    let refused = world.dhlrs(&[
+        "serve",
+        "--consume",
+        "main/in.*=mqtt://user:secret@127.0.0.1:1/t",
+    ]);
+    assert!(!refused.fails(2).contains("secret"), "{refused:?}");
+}
+
+#[test]
+fn a_broker_that_derives_the_client_id_from_the_login_serves_an_older_directory() {
+    let Some(broker) = Broker::with(|_| "use_username_as_clientid true\n".to_owned()) else {
+        return;
+    };
+    let world = World::new();
+    let file = world.file(
+        "logins.toml",
+        format!(
+            "[\"{}\"]\nuser = 'gateway'",
+            broker.url("").trim_end_matches('/')
+        ),
+    );
+    fs::set_permissions(file, Permissions::from_mode(0o600)).unwrap();
+    let consume = format!("main/in.*={}", broker.url("t"));
+    let options = ["--consume", &consume, "--credentials", "logins.toml"];
+    let retain = || broker.publish_with(&["-u", "device", "-t", "t/a", "-r", "-m", "1"], b"");
+    let gateway = Gateway::start(world, Vec::new()).restarted_with(&options, retain);
+    gateway.await_replay(1);
+    assert_eq!(gateway.status()["problems"].to_string(), "[]");
+}
+
+#[test]
+fn each_broker_keeps_its_session_while_others_come_and_go() {
+    let Some((first, second)) = Broker::new().zip(Broker::new()) else {
+        return;
+    };
+    let [of_first, of_second] =
+        [&first, &second].map(|broker| format!("--consume=main/in.*={}", broker.url("t")));
+    let gateway = Gateway::at(&first, "in.*", &[]).restarted_with(&[&of_second], || {});
+    gateway.await_subscriptions();
+    let gateway = gateway.restarted_with(&[&of_first, &of_second], || {
+        first.publish("t/a", "1");
+        second.publish("t/b", "2");
+    });
+    gateway.wait("in.a", "1");
+    gateway.wait("in.b", "2");
 }

@@ -15,6 +15,15 @@ static LAST_US: AtomicI64 = AtomicI64::new(0);
 
 /// Returns the edit that gives a bag node a new stamp.
 pub(crate) fn stamp(path: &Path<'_>) -> GuardedEdit {
+    Edit::SetAttributes {
+        path: path.without_query().into_owned(),
+        attributes: marks::attribute(STAMP, next_stamp()),
+    }
+    .into()
+}
+
+/// Returns the current time, which differs from the previous result.
+pub(crate) fn next_stamp() -> Timestamp {
     let now_us = i64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()).unwrap_or(0);
     let next = |last_us: i64| {
         if (0..AHEAD_US_MAX).contains(&(last_us - now_us)) {
@@ -27,13 +36,5 @@ pub(crate) fn stamp(path: &Path<'_>) -> GuardedEdit {
         LAST_US.try_update(Ordering::Relaxed, Ordering::Relaxed, |last_us| {
             Some(next(last_us))
         });
-    let attributes = marks::attribute(
-        STAMP,
-        Timestamp::from_ns(next(last_us).saturating_mul(1_000)),
-    );
-    Edit::SetAttributes {
-        path: path.without_query().into_owned(),
-        attributes,
-    }
-    .into()
+    Timestamp::from_ns(next(last_us).saturating_mul(1_000))
 }

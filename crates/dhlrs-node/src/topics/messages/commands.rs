@@ -1,17 +1,17 @@
 //! A function that publishes each call as a message.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_bag::formats::text_to_json;
-use dhlrs_rules::FunctionOptions;
-use dhlrs_transport::{OutgoingMessage, Registry, TransportErrorKind, TransportUrl};
+use dhlrs_rules::{FunctionOptions, argument_to_json};
+use dhlrs_transport::{PublishOutcome, Registry, TransportErrorKind};
 
-use super::levels::{checked_level, levels_of};
-use super::{client_id, source};
+use super::levels::{checked_level, levels_of, placeholder};
+use super::payload;
+use super::port::{Command, Port, Ports, server_of};
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::shared::Shared;
 use crate::net::transports::{message_broker, url};
 use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
 
@@ -21,19 +21,16 @@ const EXPIRY_MS: u64 = 60_000;
 const PAYLOAD: &str = "payload";
 
 struct Commands {
-    name: String,
-    url: TransportUrl,
     levels: Vec<String>,
     expiry: Duration,
-    registry: Arc<Registry>,
-    node: Arc<OnceLock<Weak<Shared>>>,
+    port: Arc<Port>,
 }
 
 pub(crate) fn function(
     name: &str,
     (text, options): (&str, FunctionOptions),
-    registry: &Arc<Registry>,
-    node: &Arc<OnceLock<Weak<Shared>>>,
+    registry: &Registry,
+    ports: &mut Ports,
 ) -> Result<Function, NodeError> {
     let wrong = |why: String| {
         NodeError::new(
@@ -57,12 +54,9 @@ pub(crate) fn function(
     let arguments = Vec::from_iter(levels.iter().filter_map(|level| placeholder(level)));
     let (options, expiry_ms) = options.for_commands(EXPIRY_MS, &shape, &arguments);
     let commands = Arc::new(Commands {
-        name: name.to_owned(),
-        url,
         levels,
         expiry: Duration::from_millis(expiry_ms),
-        registry: registry.clone(),
-        node: node.clone(),
+        port: ports.entry(server_of(&url)).or_default().clone(),
     });
     Ok(Function::new(options, move |call| {
         commands.clone().publish(call)
@@ -71,25 +65,20 @@ pub(crate) fn function(
 
 impl Commands {
     async fn publish(self: Arc<Self>, call: FunctionCall) -> Result<String, FunctionError> {
-        let shared = self.node.get().and_then(Weak::upgrade);
-        let names = shared.map(|shared| (shared.node.to_string(), source(&shared)));
-        let (Some((node, source)), Some(broker)) =
-            (names, message_broker(&self.registry, &self.url))
-        else {
-            return Err(FunctionError::passing("the node is not running"));
-        };
-        let message = OutgoingMessage {
-            topic: self.topic_of(&call).map_err(FunctionError::last)?,
+        let topic = self.topic_of(&call).map_err(FunctionError::last)?;
+        let command = Command {
+            topic: topic.clone(),
             payload: self.payload_of(&call).map_err(FunctionError::last)?.into(),
             key: call.key,
-            source,
             expiry: self.expiry,
         };
-        match broker
-            .publish(&self.url, &client_id(&[&node, &self.name]), message)
-            .await
-        {
-            Ok(()) => Ok(String::new()),
+        match self.port.send(command).await {
+            Ok(PublishOutcome::Accepted) => Ok(String::new()),
+            Ok(PublishOutcome::Unreceived) => Err(FunctionError::unreceived(format!(
+                "no device is subscribed to {topic}"
+            ))),
+            Ok(PublishOutcome::Declined(why)) => Err(FunctionError::passing(why)),
+            Ok(PublishOutcome::Refused(why)) => Err(FunctionError::last(why)),
             Err(error) if error.kind() == TransportErrorKind::BadRecord => {
                 Err(FunctionError::last(error.to_string()))
             }
@@ -107,6 +96,9 @@ impl Commands {
                 Some(Value::Text(text)) if !text.is_empty() && !text.starts_with('$') => {
                     checked_level(text).map(str::to_owned)
                 }
+                None => Err(format!(
+                    "the call lacks the argument `{name}`, which the topic needs"
+                )),
                 _ => Err(format!(
                     "the argument `{name}` must be an integer, or a text that is not empty and does not begin with `$`"
                 )),
@@ -148,31 +140,6 @@ impl Commands {
     }
 }
 
-fn placeholder(level: &str) -> Option<&str> {
-    level
-        .strip_prefix('{')?
-        .strip_suffix('}')
-        .filter(|name| !name.is_empty() && !name.contains(['{', '}']))
-}
-
-/// Devices do not know typed JSON.
 fn plain_json(value: &Value) -> String {
-    let json = untagged(&dhlrs_rules::argument_to_json(value), r#"{"$dec":""#, "");
-    untagged(&json, r#"{"$dt":""#, "\"")
-}
-
-/// Replaces each typed value that begins with `tag` by its text between `quote`s. No JSON string contains a tag, because
-/// its quotes are escaped.
-fn untagged(json: &str, tag: &str, quote: &str) -> String {
-    let mut parts = json.split(tag);
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        match part.split_once('"') {
-            Some((text, rest)) if rest.starts_with('}') => {
-                plain.extend([quote, text, quote, &rest[1..]]);
-            }
-            _ => plain.extend([tag, part]),
-        }
-    }
-    plain
+    payload::plain_json(&argument_to_json(value))
 }

@@ -4,70 +4,206 @@ use dhlrs_path::{Path, Pattern, PatternStep};
 use dhlrs_transport::TransportUrl;
 use percent_encoding::percent_decode_str;
 
-/// Maps the topics below a URL's path to the paths below the fixed beginning of a pattern.
-#[derive(Debug)]
-pub(crate) struct TopicMap<'a> {
-    pattern: &'a Pattern,
-    /// The number of levels in the URL.
-    depth: usize,
-    pub(super) filter: String,
+use super::filters::{covers, overlap};
+
+const EXAMPLES: &str = "as in 'main/devices.*=mqtt://HOST/zigbee2mqtt' or 'main/devices.{id}=mqtt://HOST/tele/{id}/SENSOR'";
+
+/// Maps the topics of a URL to the paths of a pattern, and back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TopicMap {
+    /// The pattern, with `*` for each placeholder.
+    pub(super) pattern: Pattern,
+    /// The origin of each step of the pattern.
+    steps: Vec<Origin>,
+    pub(crate) filter: String,
 }
 
-impl<'a> TopicMap<'a> {
-    pub(crate) fn new(pattern: &'a Pattern, url: &TransportUrl) -> Result<Self, String> {
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Origin {
+    Label(String),
+    /// The level with this index.
+    Level(usize),
+    /// All levels from this index on.
+    Rest(usize),
+}
+
+impl TopicMap {
+    /// The URL stands for the steps before the first `*`. Each further step is one level.
+    pub(crate) fn new(pattern: &Pattern, url: &TransportUrl) -> Result<Self, String> {
+        if url.path().contains(['*', '+']) {
+            return Err(format!(
+                "a topic must not have a wildcard: put it into the pattern, {EXAMPLES}. Write a literal `*` as %2A"
+            ));
+        }
         let mut levels = levels_of(url)?;
-        let depth = levels.len();
-        if matches!(
-            levels.first().map(String::as_str),
-            Some("$share" | "$queue")
-        ) {
+        if levels
+            .first()
+            .is_some_and(|first| first == "$share" || first == "$queue")
+        {
             return Err("a shared subscription would give the store only some of the messages: specify the topic \
                 without `$share` or `$queue`".to_owned());
         }
-        let mut steps = pattern
-            .steps()
-            .skip(pattern.literal_prefix().depth())
-            .peekable();
-        while let Some(step) = steps.next() {
-            levels.push(match step {
-                PatternStep::Any => "+".to_owned(),
-                PatternStep::AnyDepth if steps.peek().is_none() => "#".to_owned(),
-                PatternStep::Label(label) => checked_level(&label)?.to_owned(),
-                _ => {
+        let (mut steps, mut texts) = (Vec::new(), Vec::new());
+        let mut is_in_url = true;
+        for (step, text) in pattern.steps().zip(pattern.step_texts()) {
+            let is_label = matches!(step, PatternStep::Label(_));
+            is_in_url &= is_label;
+            let (origin, level) = match step {
+                _ if matches!(steps.last(), Some(Origin::Rest(_))) => {
                     return Err(format!(
                         "MQTT has no filter for {pattern}: `**` must be the last step"
                     ));
                 }
+                PatternStep::Label(label) if placeholder(&label).is_some() => {
+                    let index = levels.iter().position(|level| *level == label);
+                    let index = index.ok_or_else(|| {
+                        format!("the topic must have {label} as a whole level, {EXAMPLES}")
+                    })?;
+                    levels[index] = "+".to_owned();
+                    (Origin::Level(index), None)
+                }
+                PatternStep::Label(label) => {
+                    let level = (!is_in_url).then(|| checked_level(&label).map(str::to_owned));
+                    (Origin::Label(label.to_string()), level.transpose()?)
+                }
+                PatternStep::Any => (Origin::Level(levels.len()), Some("+".to_owned())),
+                _ => (Origin::Rest(levels.len()), Some("#".to_owned())),
+            };
+            texts.push(if matches!(origin, Origin::Level(_)) {
+                "*"
+            } else {
+                text
             });
+            steps.push(origin);
+            levels.extend(level);
         }
-        if levels.is_empty() || pattern.query().is_some() {
-            return Err("expected a pattern of bag nodes and a topic, as in 'main/devices.*=mqtt://HOST/zigbee2mqtt'".to_owned());
+        // Only the URL's own text counts, so that %7B is a literal brace.
+        let given = url.path().split('/').skip(1).zip(&levels);
+        if let Some((_, level)) = given
+            .into_iter()
+            .find(|(raw, level)| raw.contains(['{', '}']) && *level != "+")
+        {
+            return Err(format!(
+                "`{level}` must be a whole topic level and a step of the pattern, {EXAMPLES}"
+            ));
+        }
+        if levels.is_empty() || steps.is_empty() || pattern.query().is_some() {
+            return Err(format!(
+                "expected a pattern of bag nodes and a topic, {EXAMPLES}"
+            ));
         }
         Ok(Self {
-            pattern,
-            depth,
+            pattern: Pattern::parse(&texts.join(".")).map_err(|cause| cause.to_string())?,
+            steps,
             filter: levels.join("/"),
         })
     }
 
-    pub(super) fn path_of(&self, topic: &str) -> Result<Path<'static>, String> {
-        let mut path = self.pattern.literal_prefix().into_owned();
-        for level in topic.split('/').skip(self.depth) {
-            if level.is_empty() {
-                return Err("its topic has an empty level, which cannot be a label".to_owned());
-            }
-            path = path
-                .child(level)
-                .map_err(|cause| format!("its topic cannot be a path: {cause}"))?;
+    /// Returns the path of a topic that the filter matches. `label_of` converts a level.
+    pub(super) fn path_of(
+        &self,
+        topic: &str,
+        label_of: fn(&str) -> String,
+    ) -> Result<Path<'static>, String> {
+        let levels = Vec::from_iter(topic.split('/'));
+        let mut labels = Vec::new();
+        for step in &self.steps {
+            let own = match step {
+                Origin::Label(label) => {
+                    labels.push(label.clone());
+                    None
+                }
+                Origin::Level(index) => levels.get(*index..=*index),
+                Origin::Rest(index) => levels.get(*index..),
+            };
+            labels.extend(own.into_iter().flatten().map(|level| label_of(level)));
         }
-        if path.is_root() || !self.pattern.matches_path(&path) {
-            return Err(format!(
-                "its topic does not map to a record of {}",
-                self.pattern
-            ));
+        if labels.is_empty() || labels.iter().any(String::is_empty) {
+            return Err("its topic has an empty level, which cannot be a label".to_owned());
         }
-        Ok(path)
+        Path::from_labels(labels).map_err(|cause| format!("its topic cannot be a path: {cause}"))
     }
+
+    /// Returns the topic of a path that the pattern matches. `level_of` converts a label.
+    pub(super) fn topic_of(
+        &self,
+        path: &Path<'_>,
+        level_of: fn(&str) -> &str,
+    ) -> Result<String, String> {
+        let mut levels = Vec::from_iter(
+            self.filter
+                .split('/')
+                .filter(|level| *level != "#")
+                .map(str::to_owned),
+        );
+        for (depth, step) in path.steps().enumerate() {
+            let level =
+                || checked_level(level_of(step.label().unwrap_or_default())).map(str::to_owned);
+            match self.steps.get(depth).or(self.steps.last()) {
+                Some(Origin::Level(index)) => levels[*index] = level()?,
+                Some(Origin::Rest(_)) => levels.push(level()?),
+                _ => {}
+            }
+        }
+        let topic = levels.join("/");
+        if !covers(&self.filter, &topic) {
+            return Err("a topic must not begin with `$`".to_owned());
+        }
+        Ok(topic)
+    }
+
+    /// Returns the pattern that gives the same filter without placeholders.
+    pub(crate) fn plain_pattern(&self) -> Option<String> {
+        let mut texts = Vec::from_iter(
+            self.pattern
+                .literal_prefix()
+                .step_texts()
+                .map(str::to_owned),
+        );
+        for level in self
+            .filter
+            .split('/')
+            .skip_while(|level| !matches!(*level, "+" | "#"))
+        {
+            texts.push(match level {
+                "+" => "*".to_owned(),
+                "#" => "**".to_owned(),
+                label => Path::from_labels([label]).ok()?.to_string(),
+            });
+        }
+        Some(texts.join("."))
+    }
+
+    /// The number of steps of the pattern.
+    pub(super) const fn depth(&self) -> usize {
+        self.steps.len()
+    }
+
+    /// Whether the pattern ends with `**`.
+    pub(crate) fn is_deep(&self) -> bool {
+        matches!(self.steps.last(), Some(Origin::Rest(_)))
+    }
+
+    /// Whether a record of one map can be, or be inside, a record of the other.
+    pub(super) fn meets(&self, other: &Self) -> bool {
+        self.steps.iter().zip(&other.steps).all(|pair| match pair {
+            (Origin::Label(one), Origin::Label(other)) => one == other,
+            _ => true,
+        })
+    }
+
+    /// Whether a topic can belong to two maps that are not [deep](Self::is_deep).
+    pub(crate) fn shares_topics_with(&self, other: &Self) -> bool {
+        overlap(&self.filter, &other.filter)
+    }
+}
+
+/// Returns the name in `{NAME}`.
+pub(crate) fn placeholder(level: &str) -> Option<&str> {
+    level
+        .strip_prefix('{')?
+        .strip_suffix('}')
+        .filter(|name| !name.is_empty() && !name.contains(['{', '}']))
 }
 
 /// Returns the decoded levels of a URL's path. A slash at the end adds none.
@@ -105,16 +241,6 @@ fn is_noncharacter(letter: char) -> bool {
     matches!(letter, '\u{fdd0}'..='\u{fdef}') || u32::from(letter) & 0xfffe == 0xfffe
 }
 
-/// Whether a record of one pattern can contain a record of the other, so that its message would replace both.
-pub(crate) fn are_nested(one: &Pattern, other: &Pattern) -> bool {
-    let mut pairs = one.steps().zip(other.steps());
-    one.steps().count() != other.steps().count()
-        && pairs.all(|pair| match pair {
-            (PatternStep::Label(one), PatternStep::Label(other)) => one == other,
-            _ => true,
-        })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -138,6 +264,16 @@ mod tests {
                 "my shop/door",
                 "door",
             ),
+            (
+                "s.{id}",
+                "/tele/{id}/SENSOR",
+                "tele/+/SENSOR",
+                "tele/a/SENSOR",
+                "s.a",
+            ),
+            ("s.{b}.x.{a}", "/{a}/t/{b}", "+/t/+", "1/t/2", "s.2.x.1"),
+            ("s.{id}.**", "/z/{id}/y", "z/+/y/#", "z/a/y/b/c", "s.a.b.c"),
+            ("s.*", "/%2A/%7Bid%7D", "*/{id}/+", "*/{id}/a", "s.a"),
             ("*.*", "", "+/+", "a/b", "a.b"),
             ("old.*", "//home", "/home/+", "/home/a", "old.a"),
         ] {
@@ -147,7 +283,10 @@ mod tests {
             );
             let map = TopicMap::new(&pattern, &url).unwrap();
             assert_eq!(
-                (map.filter.as_str(), map.path_of(topic).unwrap().as_str()),
+                (
+                    map.filter.as_str(),
+                    map.path_of(topic, str::to_owned).unwrap().as_str()
+                ),
                 (filter, path)
             );
         }
@@ -160,6 +299,11 @@ mod tests {
             ("a.*", "/tele/%23"),
             ("a.**.b", "/tele"),
             ("a", ""),
+            ("a.*", "/tele/*"),
+            ("a.*", "/tele/{id}"),
+            ("a.{id}", "/tele"),
+            ("a.{id}", "/tele/x{id}"),
+            ("a.{id}", "/{id}/{id}"),
             ("a.*", "/tele?history"),
         ] {
             let (pattern, url) = (

@@ -1,6 +1,6 @@
 //! Reports lost messages in the status and the log.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_wire::ProblemKind;
 use tokio::time::{Duration, Instant};
@@ -13,38 +13,52 @@ const REPORTED: Duration = Duration::from_secs(24 * 3_600);
 const PERIOD: Duration = Duration::from_secs(60);
 const REPORTS_PER_PERIOD_MAX: usize = 32;
 
+/// The status has one problem for each cause, so that a frequent one hides no other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Loss {
+    Refusal,
+    Session,
+    Qos,
+    CutReplay,
+    Unreplayed,
+}
+
 #[derive(Debug, Default)]
 pub(in super::super) struct Losses {
-    /// The beginning of the last period. `None`: the status has no loss.
-    since: Option<Instant>,
-    subjects: BTreeSet<String>,
+    /// The beginning of the last period of each reported cause, and the subjects in that period.
+    periods: BTreeMap<Loss, (Instant, BTreeSet<String>)>,
 }
 
 impl Losses {
-    pub(super) async fn report(&mut self, task: &TopicTask, subject: &str, message: &str) {
-        if self.since.is_none_or(|since| since.elapsed() > PERIOD) {
-            self.since = Some(Instant::now());
-            self.subjects.clear();
+    pub(super) async fn report(
+        &mut self,
+        task: &TopicTask,
+        loss: Loss,
+        subject: &str,
+        message: &str,
+    ) {
+        let new = || (Instant::now(), BTreeSet::new());
+        let period = self.periods.entry(loss).or_insert_with(new);
+        if period.0.elapsed() > PERIOD {
+            *period = new();
         }
-        if self.subjects.len() < REPORTS_PER_PERIOD_MAX && self.subjects.insert(subject.to_owned())
-        {
-            set_problem(task, Some(format!("{}: {message}", task.url))).await;
+        if period.1.len() < REPORTS_PER_PERIOD_MAX && period.1.insert(subject.to_owned()) {
+            set_problem(task, loss, Some(format!("{}: {message}", task.url))).await;
         }
     }
 
     pub(super) async fn forget_old(&mut self, task: &TopicTask) {
-        if self
-            .since
-            .take_if(|since| since.elapsed() > REPORTED)
-            .is_some()
-        {
-            set_problem(task, None).await;
+        let old = self
+            .periods
+            .extract_if(.., |_, (since, _)| since.elapsed() > REPORTED);
+        for (loss, _) in Vec::from_iter(old) {
+            set_problem(task, loss, None).await;
         }
     }
 }
 
-async fn set_problem(task: &TopicTask, message: Option<String>) {
-    let subject = task.number.to_string();
+async fn set_problem(task: &TopicTask, loss: Loss, message: Option<String>) {
+    let subject = format!("{} {loss:?}", task.number);
     task.shared
         .report_problem(ProblemKind::MessagesLost, subject, message)
         .await;
