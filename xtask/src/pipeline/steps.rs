@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use dhlrs_broker_testkit::Kind as Broker;
+use dhlrs_broker_testkit::{Kind as Broker, find_program};
 
 use super::{
     Run,
@@ -121,6 +121,7 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, PYTHON, FIREFOX, NAMESPACES]).long(),
     Step::new("long-holders", Lane::Processes, "four languages count under one lock, through 24 faults",
         |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),
+    Step::new("rabbitmq", Lane::Processes, "the tests of consuming MQTT pass with RabbitMQ", rabbitmq).after(&[BUILD]).long(),
     Step::new("contended", Lane::Processes, "the tests of the clients pass, with 1,600 contended updates", |run| clients::clients(run, true))
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
@@ -245,6 +246,25 @@ fn topics(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn kafka(run: &Run<'_>) -> Result<Tally, XtaskError> {
     topics::install_clients(run.workspace)?;
     tests::with_kafka(run)
+}
+
+/// Debian's RabbitMQ lacks MQTT 5, so micromamba installs that of conda-forge into the target directory.
+fn rabbitmq(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    if find_program("micromamba").is_none() {
+        return Ok(Tally::skip("rabbitmq", "micromamba is not installed"));
+    }
+    let prefix = run.workspace.target().join("rabbitmq-conda");
+    if !prefix.join("bin/rabbitmq-server").is_file() {
+        install::from_conda_forge(&prefix, &["rabbitmq-server>=4.2"])?;
+    }
+    let jobs = run
+        .built()?
+        .binary("dhlrs-cli/it")?
+        .jobs("mqtt::consuming::")?;
+    let jobs = jobs
+        .into_iter()
+        .map(|job| job.env("DHLRS_RABBITMQ", &prefix));
+    Ok(runner::run(run, jobs, runner::cores()))
 }
 
 fn clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
