@@ -1,5 +1,6 @@
-//! Messages of QoS 1 that a subscriber takes from Mosquitto. They wait in its session, so the publisher sets no pace.
+//! Messages of QoS 1 from and to Mosquitto. Those for a subscriber wait in its session, so the publisher sets no pace.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -28,6 +29,48 @@ pub(crate) async fn messages_a_s(rounds: usize) -> Result<(f64, f64), Wrong> {
     }
     let messages = (SENSORS * READINGS) as f64;
     Ok((messages / node_s, messages / bare_s))
+}
+
+/// Returns the best rate at which a node sends the records of a branch, and that of `mosquitto_pub`.
+pub(crate) async fn states_a_s(rounds: usize) -> Result<(f64, f64), Wrong> {
+    let (mut node_s, mut bare_s) = (f64::INFINITY, f64::INFINITY);
+    let records = SENSORS * READINGS;
+    for _ in 0..rounds {
+        let folder = tempfile::tempdir()?;
+        let broker = Mosquitto::start(folder.path()).await?;
+        let url = format!("mqtt://127.0.0.1:{}/t", broker.port);
+        let builder = node("gateway")?.transport("mqtt", MqttTransport::new());
+        let store = StoreOptions::owned("main").publish("out.*", &url);
+        let gateway = builder
+            .store(store)
+            .data_dir(folder.path().join("data"))
+            .start()
+            .await?;
+        let main = gateway.handle(&"gateway/main/main".parse()?);
+        let states = BTreeMap::from_iter((0..records).map(|number| (format!("d{number}"), "ON")));
+        let sent = async || -> Result<u64, Wrong> {
+            let topics = gateway.status_of(None).await?.topics;
+            Ok(topics
+                .first()
+                .and_then(|topic| topic.counts)
+                .map_or(0, |counts| counts.messages))
+        };
+        let begun = Instant::now();
+        main.set_from("out", &states).await?;
+        while sent().await? < records as u64 {
+            tokio::time::sleep(POLL).await;
+        }
+        node_s = node_s.min(begun.elapsed().as_secs_f64());
+        gateway.shutdown().await;
+        let begun = Instant::now();
+        broker.run(
+            "mosquitto_pub",
+            &["-t", "t/one", "-r", "-l"],
+            &"ON\n".repeat(records),
+        )?;
+        bare_s = bare_s.min(begun.elapsed().as_secs_f64());
+    }
+    Ok((records as f64 / node_s, records as f64 / bare_s))
 }
 
 async fn node_seconds(broker: &Mosquitto, data: &Path) -> Result<f64, Wrong> {
@@ -70,7 +113,7 @@ fn bare_seconds(broker: &Mosquitto) -> Result<f64, Wrong> {
         "-D",
         "connect",
         "receive-maximum",
-        "1024",
+        "65535",
     ];
     broker.run("mosquitto_sub", &[&session[..], &["-E"]].concat(), "")?;
     broker.fill()?;

@@ -47,6 +47,8 @@ const ROUNDS: usize = 6;
 const PUBLISHED_MIN: f64 = 0.8;
 /// The least share of the messages that a bare subscriber receives in a second.
 const CONSUMED_MIN: f64 = 0.5;
+/// The least share of the messages that a bare publisher sends in a second.
+const RETAINED_MIN: f64 = 0.5;
 /// The most times the floor's time.
 const REPLICA_MAX: f64 = 1.5;
 /// The most times the time of a bare request and reply.
@@ -67,6 +69,9 @@ async fn main() -> Result<ExitCode, Wrong> {
     if !has_flag("--links") {
         let (consumed, floor) = devices::messages_a_s(rounds).await?;
         let figure = ("consumed, messages a second", consumed, floor, CONSUMED_MIN);
+        is_met &= print("mqtt", figure, json);
+        let (retained, floor) = devices::states_a_s(rounds).await?;
+        let figure = ("retained, records a second", retained, floor, RETAINED_MIN);
         is_met &= print("mqtt", figure, json);
     }
     if has_flag("--mqtt") {
