@@ -1,10 +1,11 @@
-"""Queries with and without an index, beside SQLite with columns and indexes. Both are in memory.
+"""Queries with and without an index, beside SQLite with columns and SQLite with JSON documents. All are in memory, with the same indexes.
 
 `cargo xtask bench query` runs it with the path of the program. Numbers of records may follow. It needs Linux.
 
 SQLite runs in this process. The node is asked over HTTP, so its cost "inside" is an estimate: its processor time for the request,
 less that for OPTIONS, which the HTTP server answers alone. It includes the way to the store and the JSON. Likewise, the cost of
-SQLite is less that of a statement without a table. It includes the making of Python's rows.
+SQLite is less that of a statement without a table. It includes the making of Python's rows, which for a document are its
+label and its JSON text. Unless a query sorts, SQLite may return any order.
 """
 
 import http.client
@@ -29,7 +30,13 @@ COLUMNS = ("email", "total", "owner", "status")
 LIVE_QUERIES = 1_000
 LIVE_RECORDS = 20_000
 TOTAL_END = 10_000_019
+LIST_VALUES = 10
+# A round has as many calls as fit into this time, within the following bounds.
+ROUND_S = 0.3
+CALLS_MIN = 3
+CALLS_MAX = 1_000
 Row = tuple[Any, ...]
+Arguments = dict[str, object]
 
 
 class Node:
@@ -56,6 +63,52 @@ class Node:
         return (time.perf_counter() - began) / len(urls), (self.seconds() - used) / len(
             urls
         )
+
+
+class Sqlite:
+    """The table `orders`, with a column for each field."""
+
+    SELECTED = ", ".join(COLUMNS)
+    SCHEMA = """
+        create table orders (label text primary key, email text, total int, owner int, status text);
+        create index a on orders (email);
+        create index b on orders (total);"""
+    INSERT = "insert into orders values (?, ?, ?, ?, ?)"
+
+    def __init__(self, rows: list[Row]) -> None:
+        self.db = sqlite3.connect(":memory:")
+        self.db.executescript(self.SCHEMA)
+        self.db.executemany(self.INSERT, ((f"o{n}", *row) for n, row in enumerate(rows)))
+        self.db.executescript("analyze")
+
+    def find(self, test: str, calls: list[list[object]]) -> tuple[float, list[Row]]:
+        """The processor time of one call in seconds, and the rows of the last."""
+        sql = f"select {self.SELECTED} from orders where {test}"
+        began = time.process_time()
+        for values in calls:
+            rows = self.db.execute(sql, values).fetchall()
+        ended = time.process_time()
+        for values in calls:
+            self.db.execute("select 1 where ? is null", values[:1]).fetchall()
+        binding = time.process_time() - ended
+        return (ended - began - binding) / len(calls), rows
+
+
+class JsonSqlite(Sqlite):
+    """JSON texts with expression indexes. The view `orders` lets the same SQL use them."""
+
+    SELECTED = "label, document"
+    FIELDS = ", ".join(f"json_extract(document, '$.{own}') as {own}" for own in COLUMNS)
+    SCHEMA = f"""
+        create table documents (label text primary key, document text);
+        create index a on documents (json_extract(document, '$.email'));
+        create index b on documents (json_extract(document, '$.total'));
+        create view orders as select *, {FIELDS} from documents;"""
+    INSERT = "insert into documents values (?, json_object('email', ?, 'total', ?, 'owner', ?, 'status', ?))"
+
+    def find(self, test: str, calls: list[list[object]]) -> tuple[float, list[Row]]:
+        seconds, rows = super().find(test, calls)
+        return seconds, [tuple(json.loads(text).values()) for _, text in rows]
 
 
 def query(**options: object) -> str:
@@ -114,105 +167,121 @@ def serving(program: str, rows: list[Row], *indexed: str) -> Iterator[Node]:
             node.kill()
 
 
-def report(name: str, over_http: float, inside: float, sqlite: float) -> float:
-    times = " | ".join(
-        f"{seconds * 1e3:.3f}" for seconds in (over_http, inside, sqlite)
-    )
-    print(f"| {name} | {times} | {inside / sqlite:.1f} |", flush=True)
+def report(name: str, over_http: float, inside: float, *peers: float) -> float:
+    times = [f"{seconds * 1e3:.3f}" for seconds in (over_http, inside, *peers)]
+    ratios = [f"{peer / inside:.2g}" for peer in peers]
+    print(f"| {' | '.join([name, *times, *ratios])} |", flush=True)
     return inside
 
 
-def sqlite_cost(db: sqlite3.Connection, sql: str, values: list[object]) -> float:
-    """The processor time of one statement, in seconds."""
-    began = time.process_time()
-    for value in values:
-        db.execute(sql, (value,)).fetchall()
-    return (time.process_time() - began) / len(values)
+def flat(arguments: Arguments) -> list[object]:
+    """The values for SQLite, which has one placeholder for each item of a list."""
+    lists = (own if isinstance(own, list) else [own] for own in arguments.values())
+    return [value for values in lists for value in values]
 
 
 def compare(
     node: Node,
-    db: sqlite3.Connection,
+    peers: list[Sqlite],
     options: dict[str, object],
-    sql: str,
-    draw: Callable[[], object],
-    calls: int,
+    test: str,
+    draw: Callable[[], Arguments],
 ) -> list[float]:
-    """The medians of five rounds: over HTTP, inside the node, and in SQLite."""
+    """The medians of five rounds: over HTTP, inside the node, and in each peer."""
+    trial = [query(**options, args=json.dumps(draw()))]
+    seconds = min(node.cost(trial)[0] for _ in range(CALLS_MIN))
+    calls = min(max(CALLS_MIN, int(ROUND_S / seconds)), CALLS_MAX)
+    order = list if "sort" in options else sorted
     rounds = []
     for _ in range(5):
-        values = [draw() for _ in range(calls)]
-        urls = [query(**options, args=json.dumps({"v": value})) for value in values]
+        drawn = [draw() for _ in range(calls)]
+        urls = [query(**options, args=json.dumps(arguments)) for arguments in drawn]
         _, bare = node.cost(urls, "OPTIONS")
         over_http, used = node.cost(urls)
-        binding = sqlite_cost(db, "select 1 where ? is null", values)
-        rounds.append((over_http, used - bare, sqlite_cost(db, sql, values) - binding))
-        expected = db.execute(sql, values[-1:]).fetchall()
-        assert rows_of(json.loads(node.ask(urls[-1]))) == expected
+        rounds.append([over_http, used - bare])
+        found = rows_of(json.loads(node.ask(urls[-1])))
+        for peer in peers:
+            seconds, expected = peer.find(test, list(map(flat, drawn)))
+            assert order(found) == order(expected)
+            rounds[-1].append(seconds)
     return [statistics.median(column) for column in zip(*rounds, strict=True)]
 
 
-def pages(node: Node, db: sqlite3.Connection) -> tuple[float, float, float]:
-    over_http, sqlite, used = 0.0, 0.0, node.seconds()
+def pages(node: Node, peers: list[Sqlite]) -> list[float]:
+    over_http, used = 0.0, node.seconds()
+    in_peers = [0.0 for _ in peers]
     cursor: dict[str, str] = {}
     last = -1
     while cursor.get("after", True):
         began = time.perf_counter()
         found = json.loads(node.ask(query(sort="total", limit=1_000, **cursor)))
         over_http += time.perf_counter() - began
-        began = time.process_time()
-        sql = "select * from orders where total > ? order by total limit 1000"
-        expected = db.execute(sql, (last,)).fetchall()
-        sqlite += time.process_time() - began
-        assert rows_of(found) == expected
+        for at, peer in enumerate(peers):
+            seconds, expected = peer.find("total > ? order by total limit 1000", [[last]])
+            in_peers[at] += seconds
+            assert rows_of(found) == expected
         cursor, last = {"after": found["after"]}, expected[-1][1]
-    return over_http, node.seconds() - used, sqlite
+    return [over_http, node.seconds() - used, *in_peers]
 
 
 def measure(program: str, count: int) -> dict[str, float]:
     """Prints a table, and returns the costs inside the node."""
     rows = records(count)
-    db = sqlite3.connect(":memory:")
-    db.execute("create table orders (email text, total int, owner int, status text)")
-    db.executemany("insert into orders values (?, ?, ?, ?)", rows)
-    db.executescript(
-        "create index a on orders (email); create index b on orders (total); analyze"
-    )
+    peers = [Sqlite(rows), JsonSqlite(rows)]
     below = random.Random(count).randrange
-    cases: list[tuple[str, dict[str, object], str, Callable[[], object], int]] = [
+
+    def email() -> object:
+        return rows[below(count)][0]
+
+    cases: list[tuple[str, dict[str, object], str, Callable[[], Arguments]]] = [
+        ("equality", {"where": "email == $v"}, "email = ?", lambda: {"v": email()}),
         (
-            "equality",
-            {"where": "email == $v"},
-            "email = ?",
-            lambda: rows[below(count)][0],
-            1_000,
+            f"`in` a list of {LIST_VALUES}",
+            {"where": "email in $v"},
+            f"email in ({', '.join('?' * LIST_VALUES)})",
+            lambda: {"v": [email() for _ in range(LIST_VALUES)]},
+        ),
+        (
+            "`or` of two equalities",
+            {"where": "email == $v or email == $w"},
+            "email = ? or email = ?",
+            lambda: {"v": email(), "w": email()},
+        ),
+        (
+            "a prefix of 11 records",
+            {"where": "starts_with(email, $v)"},
+            "email >= ?1 and email < ?1 || char(0x10ffff)",
+            # The number N begins N0 to N9, and no longer number.
+            lambda: {"v": f"c{below(count // 100 + 1, count // 10)}"},
+        ),
+        (
+            "`$label`",
+            {"where": "$label == $v"},
+            "label = ?",
+            lambda: {"v": f"o{below(count)}"},
         ),
         (
             "first 20 of a range",
             {"where": "total >= $v", "sort": "total", "limit": 20},
             "total >= ? order by total limit 20",
-            lambda: below(TOTAL_END),
-            1_000,
+            lambda: {"v": below(TOTAL_END)},
         ),
         (
             "equality without an index",
             {"where": "owner == $v"},
             "owner = ?",
-            lambda: below(count // 10),
-            3,
+            lambda: {"v": below(count // 10)},
         ),
     ]
     costs = {}
     with serving(program, rows, "email", "total") as node:
-        print(
-            f"\n| {count:,} records, ms | over HTTP | inside | SQLite | times SQLite |"
-        )
-        print("|---|---|---|---|---|")
-        for name, options, test, draw, calls in cases:
-            sql = f"select * from orders where {test}"
-            costs[name] = report(name, *compare(node, db, options, sql, draw, calls))
+        print(f"\n| {count:,} records, ms | over HTTP | inside ", end="")
+        print("| SQLite, columns | SQLite, JSON | columns / inside | JSON / inside |")
+        print("|---" * 7 + "|")
+        for name, options, test, draw in cases:
+            costs[name] = report(name, *compare(node, peers, options, test, draw))
         name = "all, in sorted pages of 1,000"
-        costs[name] = report(name, *pages(node, db))
+        costs[name] = report(name, *pages(node, peers))
     return costs
 
 
