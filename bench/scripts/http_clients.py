@@ -1,22 +1,22 @@
-"""The clients for Python and JavaScript, beside redis-py and node-redis. Both servers sync each write.
+"""The Python client, beside redis-py. Both servers sync each write.
 
-`cargo xtask bench http --clients` runs it with the path of the program, and the folder that has node-redis.
-With a number of seconds after them, each client writes for that long instead, without retries.
+`cargo xtask bench http --clients` runs it with the path of the program.
+With a number of seconds after it, the clients for asyncio and JavaScript each write for that long instead, without retries.
 """
 
 import asyncio
 import json
-import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
-from pathlib import Path
 from statistics import median
 
 import dhlrs
 import redis  # type: ignore[import-not-found]  # Only the benchmark installs it.
-from processes import disk_folder, free_port, start, start_redis
+from javascript import CLIENT, Client
+from processes import disk_folder, start_synced_redis
+from servers import start_dhlrs
 
 ROUNDS = 3
 ROUND_S = 1.0
@@ -52,9 +52,9 @@ async def gathered_rate(call: Call, seconds: float = ROUND_S) -> float:
     return calls / (time.monotonic() - began)
 
 
-def report(job: str, peer: str, rounds: list[list[float]]) -> None:
+def report(job: str, rounds: list[list[float]]) -> None:
     own, other = map(median, zip(*rounds, strict=True))
-    print(f"{job}: {own:.0f}/s, {peer} {other:.0f}/s: {own / other:.2g}", flush=True)
+    print(f"{job}: {own:.0f}/s, redis-py {other:.0f}/s: {own / other:.2g}", flush=True)
 
 
 def measure_blocking(url: str, redis_url: str) -> None:
@@ -72,7 +72,7 @@ def measure_blocking(url: str, redis_url: str) -> None:
         }
         for job, sides in jobs.items():
             rounds = [[rate(call) for call in sides] for _ in range(ROUNDS)]
-            report(f"Python, {job}, 1 at a time", "redis-py", rounds)
+            report(f"Python, {job}, 1 at a time", rounds)
 
 
 async def measure_asyncio(url: str, redis_url: str) -> None:
@@ -96,15 +96,7 @@ async def measure_asyncio(url: str, redis_url: str) -> None:
             rounds = [
                 [await gathered_rate(call) for call in sides] for _ in range(ROUNDS)
             ]
-            report(f"asyncio, {job}, {RECORDS} at a time", "redis-py", rounds)
-
-
-def measure_javascript(url: str, redis_url: str, modules: str) -> None:
-    script = Path(__file__).with_suffix(".mjs")
-    arguments = [script, modules, url, redis_url, ROUNDS, ROUND_S, RECORDS]
-    for line in subprocess.check_output(["node", *map(str, arguments)]).splitlines():
-        job, rounds = json.loads(line)
-        report(f"JavaScript, {job}", "node-redis", rounds)
+            report(f"asyncio, {job}, {RECORDS} at a time", rounds)
 
 
 async def sustain(url: str, seconds: str) -> None:
@@ -114,26 +106,20 @@ async def sustain(url: str, seconds: str) -> None:
         print(f"asyncio, for {seconds} s: {own:.0f}/s", flush=True)
 
 
-def measure(stack: ExitStack, program: str, modules: str, seconds: str = "") -> None:
+def measure(stack: ExitStack, program: str, seconds: str = "") -> None:
     folder = disk_folder(stack, program)
-    address = f"127.0.0.1:{free_port()}"
-    options = [
-        "--listen=ws://127.0.0.1:0",
-        f"--http={address}",
-        f"--data={folder}/node",
-    ]
-    start(stack, program, "serve", *options)
-    log = ["--dir", str(folder), "--appendonly", "yes", "--appendfsync", "always"]
-    urls = f"http://{address}", f"redis://127.0.0.1:{start_redis(stack, *log)[1]}"
+    [port] = start_dhlrs(stack, folder / "node", program, is_cluster=False).ports
+    url = f"http://127.0.0.1:{port}"
     if seconds:
-        asyncio.run(sustain(urls[0], seconds))
-        script = Path(__file__).with_suffix(".mjs")
-        subprocess.check_call(["node", script, modules, *urls, "0", seconds, str(RECORDS)])
+        asyncio.run(sustain(url, seconds))
+        client = Client(stack, "dhlrs without retries", CLIENT, [], port)
+        own = client.cost("set", RECORDS, int(seconds)).rate
+        print(f"JavaScript, for {seconds} s: {own:.0f}/s")
         return
+    redis_url = f"redis://127.0.0.1:{start_synced_redis(stack, folder)[1]}"
     print(f"records of three fields, synced, the median of {ROUNDS} rounds")
-    measure_blocking(*urls)
-    asyncio.run(measure_asyncio(*urls))
-    measure_javascript(*urls, modules)
+    measure_blocking(url, redis_url)
+    asyncio.run(measure_asyncio(url, redis_url))
 
 
 if __name__ == "__main__":

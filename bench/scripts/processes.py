@@ -65,3 +65,9 @@ def start_redis(stack: ExitStack, *options: str) -> tuple[int, int]:
     server, _ = start(stack, "redis-server", *own, *options)
     next(line for line in server.stdout or [] if "Ready to accept" in line)
     return server.pid, port
+
+
+def start_synced_redis(stack: ExitStack, folder: Path) -> tuple[int, int]:
+    """A Redis that syncs each write before it answers."""
+    log = ["--dir", str(folder), "--appendonly", "yes", "--appendfsync", "always"]
+    return start_redis(stack, *log)

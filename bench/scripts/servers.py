@@ -1,4 +1,4 @@
-"""The servers that `programs.py` compares, each with its defaults and a disk."""
+"""The servers that `programs.py` and `javascript.py` compare, each with its defaults and a disk."""
 
 import json
 import time
@@ -68,9 +68,9 @@ def start_dhlrs(
     return Servers([node.pid for node in nodes], ports, leads, connect)
 
 
-def start_etcd(stack: ExitStack, folder: Path) -> Servers:
+def start_etcd(stack: ExitStack, folder: Path, size: int = MEMBERS) -> Servers:
     """The clients of a member share one connection, as in the libraries of etcd."""
-    ports, peers = distinct_ports(MEMBERS)
+    ports, peers = distinct_ports(size)
     host = "http://127.0.0.1"
     everyone = ",".join(f"e{peer}={host}:{peer}" for peer in peers)
     members = [

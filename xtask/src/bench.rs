@@ -23,7 +23,7 @@ const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
 const RUNS_GENRO: &str = "bag";
 /// The benchmark that runs etcd, too. Its package is not installed unasked, because that starts a service.
 const RUNS_ETCD: &str = "cluster";
-/// The benchmark that runs the clients for Python and JavaScript, too.
+/// The benchmark that runs the Python client, too.
 const RUNS_CLIENTS: &str = "http";
 /// The profile of `cargo install`.
 const PROFILE: &str = "release";
@@ -32,6 +32,8 @@ const BUILD: &str = "build";
 
 /// The benchmark of a replica in Chromium.
 const BROWSER: &str = "browser";
+/// The benchmark of the JavaScript client.
+const JAVASCRIPT: &str = "javascript";
 /// The benchmarks that are Python scripts, and measure the program from outside.
 const SCRIPTS: [&str; 9] = [
     "bulk", "expiry", "fan-out", "fleet", "gateway", "growth", "mirrors", "query", "sizes",
@@ -43,7 +45,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag`, `cluster`, `http`, `link` and `sizes`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, growth, http, link, mirrors, query, rules or sizes
+    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, growth, http, javascript, link, mirrors, query, rules or sizes
     name: String,
     /// Arguments for the benchmark itself
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -72,6 +74,9 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if options.name == BROWSER {
         return web::bench(workspace, &build_with(workspace, PROFILE, &[])?).map(|()| true);
+    }
+    if options.name == JAVASCRIPT {
+        return clients::javascript(workspace, &options.arguments);
     }
     if options.name == RUNS_CLIENTS
         && let [first, seconds @ ..] = &options.arguments[..]
@@ -113,7 +118,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let Some(target) = there.iter().find(|target| target.name == options.name) else {
         let there: Vec<&str> = there.iter().map(|target| target.name.as_str()).collect();
         return Err(XtaskError::new(format!(
-            "no benchmark `{}`; there are: {}, {}, {BROWSER}, {BUILD}",
+            "no benchmark `{}`; there are: {}, {}, {BROWSER}, {BUILD}, {JAVASCRIPT}",
             options.name,
             there.join(", "),
             SCRIPTS.join(", ")

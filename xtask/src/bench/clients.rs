@@ -1,4 +1,4 @@
-//! The rows of `bench http` for the clients in Python and JavaScript.
+//! The clients: the rows of `bench http` for Python, and `bench javascript`.
 
 use std::process::Command;
 
@@ -14,7 +14,12 @@ const PYTHON_PACKAGES: &[&str] = &[
     "httpx-sse==0.4.3",
     "httptools==0.9.0",
 ];
-const NODE_PACKAGES: &[&str] = &["redis@6.4.0"];
+const NODE_PACKAGES: &[&str] = &[
+    "@nats-io/kv@3.4.0",
+    "@nats-io/transport-node@3.5.0",
+    "etcd3@1.1.2",
+    "redis@6.4.0",
+];
 
 pub(super) fn run(workspace: &Workspace, seconds: &[String]) -> Result<bool, XtaskError> {
     if dhlrs_broker_testkit::find_program("redis-server").is_none() {
@@ -27,10 +32,21 @@ pub(super) fn run(workspace: &Workspace, seconds: &[String]) -> Result<bool, Xta
         .arg("-B")
         .arg(root.join("bench/scripts/http_clients.py"))
         .arg(build_with(workspace, PROFILE, &[])?)
-        .arg(install::node(workspace, "redis", NODE_PACKAGES)?)
         .args(seconds)
         .env("PYTHONPATH", root.join("clients/python/src"))
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run python: {error}")))?;
+    Ok(status.success())
+}
+
+pub(super) fn javascript(workspace: &Workspace, arguments: &[String]) -> Result<bool, XtaskError> {
+    let status = Command::new("python3")
+        .arg("-B")
+        .arg(workspace.root().join("bench/scripts/javascript.py"))
+        .arg(build_with(workspace, PROFILE, &[])?)
+        .arg(install::node(workspace, "peers", NODE_PACKAGES)?)
+        .args(arguments)
+        .status()
+        .map_err(|error| XtaskError::new(format!("cannot run python3: {error}")))?;
     Ok(status.success())
 }
