@@ -87,7 +87,7 @@ impl Options {
     }
 
     /// Serves a directory under `/app/`, without requiring a token. Dotfiles, and symbolic links that lead out of the
-    /// directory, are not served.
+    /// directory, are not served. A request that accepts Brotli or gzip gets `FILE.br` or `FILE.gz`, unless `FILE` is newer.
     pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
         self.files = Some(folder.as_ref().into());
         self

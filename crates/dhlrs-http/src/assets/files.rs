@@ -19,11 +19,15 @@ use crate::response::with_header;
 
 const PIECE_BYTES_MAX: usize = 64 << 10;
 
+/// The content codings of precompressed files, each with its file extension, in order of preference.
+const CODINGS: [(&str, &str); 2] = [("br", "br"), ("gzip", "gz")];
+
 enum Entry {
     Folder,
     File {
         file: std::fs::File,
-        is_gzipped: bool,
+        /// The content coding of the file. `None`: it is not compressed.
+        coding: Option<&'static str>,
     },
 }
 
@@ -44,49 +48,60 @@ pub(crate) async fn get(folder: Option<&Arc<Path>>, request: &Parts) -> Result<R
         return Err(missing());
     }
     let media_type = media_type(&name);
-    let takes_gzip = listed(request, header::ACCEPT_ENCODING).any(|coding| coding == "gzip");
-    let entry = tokio::task::spawn_blocking(move || open(&folder, &name, takes_gzip)).await;
+    // A coding with a weight, such as `br;q=0`, does not match. Browsers give these codings no weight.
+    let accepted: Vec<_> = CODINGS
+        .into_iter()
+        .filter(|(coding, _)| listed(request, header::ACCEPT_ENCODING).any(|own| own == *coding))
+        .collect();
+    let entry = tokio::task::spawn_blocking(move || open(&folder, &name, &accepted)).await;
     match entry.ok().and_then(Result::ok).ok_or_else(missing)? {
         Entry::Folder => Ok(with_slash(request)),
-        Entry::File { file, is_gzipped } => {
+        Entry::File { file, coding } => {
             let answer = with_header(
-                content(file, request).map_err(|_| missing())?,
+                content(file, coding, request).map_err(|_| missing())?,
                 header::CONTENT_TYPE,
                 media_type,
             );
-            Ok(match is_gzipped {
-                true => with_header(answer, header::CONTENT_ENCODING, "gzip".to_owned()),
-                false => answer,
+            Ok(match coding {
+                Some(coding) => with_header(answer, header::CONTENT_ENCODING, coding.to_owned()),
+                None => answer,
             })
         }
     }
 }
 
-/// Returns the directory is reopened for each request, because a build may replace it. Symbolic links cannot escape the
+/// Opens the first accepted compressed copy that is not older than the file, or else the file itself.
+///
+/// The directory is reopened for each request, because a build may replace it. Symbolic links cannot escape the
 /// directory.
-fn open(folder: &Path, name: &str, takes_gzip: bool) -> io::Result<Entry> {
+fn open(folder: &Path, name: &str, accepted: &[(&'static str, &str)]) -> io::Result<Entry> {
     let folder = Dir::open_ambient_dir(folder, cap_std::ambient_authority())?;
-    let (plain, gzipped) = (folder.metadata(name)?, format!("{name}.gz"));
+    let plain = folder.metadata(name)?;
     if !plain.is_file() {
         return plain
             .is_dir()
             .then_some(Entry::Folder)
             .ok_or(io::ErrorKind::NotFound.into());
     }
-    let is_gzipped = takes_gzip
-        && folder
-            .metadata(&gzipped)
-            .is_ok_and(|own| own.is_file() && own.modified().ok() >= plain.modified().ok());
-    let file = folder
-        .open(if is_gzipped { &gzipped } else { name })?
-        .into_std();
-    Ok(Entry::File { file, is_gzipped })
+    let (coding, name) = accepted
+        .iter()
+        .map(|(coding, extension)| (Some(*coding), format!("{name}.{extension}")))
+        .find(|(_, compressed)| {
+            folder
+                .metadata(compressed)
+                .is_ok_and(|own| own.is_file() && own.modified().ok() >= plain.modified().ok())
+        })
+        .unwrap_or_else(|| (None, name.to_owned()));
+    let file = folder.open(name)?.into_std();
+    Ok(Entry::File { file, coding })
 }
 
-fn content(file: std::fs::File, request: &Parts) -> io::Result<Response> {
+fn content(file: std::fs::File, coding: Option<&str>, request: &Parts) -> io::Result<Response> {
     let metadata = file.metadata()?;
+    // Two codings of a file can have the same time and length.
     let tag = format!(
-        "\"{:x}-{:x}\"",
+        "\"{}{:x}-{:x}\"",
+        coding.unwrap_or_default(),
         metadata
             .modified()?
             .duration_since(UNIX_EPOCH)

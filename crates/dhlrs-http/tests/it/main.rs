@@ -5,6 +5,7 @@ mod batches;
 mod documents;
 mod evaluation;
 mod fan_out;
+mod files;
 mod items;
 mod keys;
 mod limits;
