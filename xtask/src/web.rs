@@ -39,6 +39,14 @@ impl Module {
             Self::Quick => "web-quick",
         }
     }
+
+    /// The quality of its Brotli files. The highest, 11, takes half a minute.
+    const fn brotli_quality(self) -> &'static str {
+        match self {
+            Self::Shipped => "11",
+            Self::Quick => "2",
+        }
+    }
 }
 
 /// Builds `dhlrs-replica` and `field-app` in the directory of the module.
@@ -85,7 +93,11 @@ pub fn build(workspace: &Workspace, module: Module) -> Result<(), XtaskError> {
     let script = workspace
         .root()
         .join("clients/js-replica/scripts/assemble.js");
-    succeed(Command::new("node").args([&script, &wasm.join("bound"), &tsc, &web]))?;
+    let mut assemble = Command::new("node");
+    assemble
+        .args([&script, &wasm.join("bound"), &tsc, &web])
+        .arg(module.brotli_quality());
+    succeed(&mut assemble)?;
     report(&format!(
         "{} has dhlrs-replica and field-app",
         web.display()

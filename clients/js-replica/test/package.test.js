@@ -86,9 +86,11 @@ test("a base serves the application and the package compressed", async (t) => {
   const base = await Base.start(t);
   cpSync(join(WEB, "dhlrs-replica/src"), join(base.folder, "app/src"), { recursive: true, preserveTimestamps: true });
   for (const name of ["index.html", "main.js", "dhlrs/engine_bg.wasm", "src/engine_bg.wasm", "src/client/values.js"]) {
-    const answer = await fetch(`${base.url}/app/${name}`);
-    assert.equal(answer.headers.get("Content-Encoding"), "gzip", name);
-    assert.ok(readFileSync(join(base.folder, "app", name)).equals(Buffer.from(await answer.arrayBuffer())), name);
+    for (const coding of ["br", "gzip"]) {
+      const answer = await fetch(`${base.url}/app/${name}`, { headers: { "Accept-Encoding": coding } });
+      assert.equal(answer.headers.get("Content-Encoding"), coding, name);
+      assert.ok(readFileSync(join(base.folder, "app", name)).equals(Buffer.from(await answer.arrayBuffer())), name);
+    }
   }
 });
 
