@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { brotliCompressSync, constants, gzipSync } from "node:zlib";
 
 import { Base, WEB } from "../../clients/js-replica/test/field.js";
 
@@ -26,7 +26,7 @@ const base = await Base.start({ after: (own) => (end = own) });
 try {
   for (const batch of batches) await base.field.transaction(batch.map(([label, value]) => ({ op: "set", path: ["records", label], value })));
   const table = {};
-  for (const name of process.env.DHLRS_SUBJECTS?.split(",") ?? ["dhlrs", "automerge", "yjs"]) table[name] = { "kB gzipped": await bundle(name), ...(await measure(name)) };
+  for (const name of process.env.DHLRS_SUBJECTS?.split(",") ?? ["dhlrs", "automerge", "yjs"]) table[name] = { ...(await bundle(name)), ...(await measure(name)) };
   console.table(table);
 } finally {
   await end();
@@ -37,7 +37,10 @@ async function bundle(name) {
   const [entryPoints, alias] = [[join(import.meta.dirname, `${name}.js`)], { "dhlrs-replica": join(WEB, "dhlrs-replica/src/index.js") }];
   await esbuild.build({ entryPoints, alias, outfile, nodePaths: [modules], bundle: true, minify: true, format: "esm" });
   if (WASM[name]) copyFileSync(WASM[name], join(base.folder, "app", basename(WASM[name])));
-  return Math.round([outfile, WASM[name]].filter(Boolean).reduce((sum, file) => sum + gzipSync(readFileSync(file), { level: 9 }).length, 0) / 1_000);
+  const files = [outfile, WASM[name]].filter(Boolean).map((file) => readFileSync(file));
+  const kilobytes = (compress, options) => Math.round(files.reduce((sum, file) => sum + compress(file, options).length, 0) / 1_000);
+  const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
+  return { "kB with Brotli": kilobytes(brotliCompressSync, { params }), "kB gzipped": kilobytes(gzipSync, { level: 9 }) };
 }
 
 async function measure(name) {
