@@ -4,7 +4,8 @@ import atexit
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -39,6 +40,20 @@ def written_bytes(pid: int) -> int:
 def processor_ms(pid: int) -> float:
     threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
     return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
+
+
+def family_ms(pid: int) -> float:
+    """The processor time of a process and its living descendants, with their ended threads."""
+    total, pids = 0.0, [pid]
+    while pids:
+        pid = pids.pop()
+        with suppress(OSError):
+            # The clock that `clock_getcpuclockid` returns on Linux.
+            total += time.clock_gettime(~pid << 3 | 2) * 1e3
+            for children in Path(f"/proc/{pid}/task").glob("*/children"):
+                with suppress(OSError):
+                    pids += map(int, children.read_text().split())
+    return total
 
 
 def memory_mb(pid: int, field: str = "VmRSS") -> float:

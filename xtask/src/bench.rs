@@ -4,6 +4,7 @@ mod beside;
 mod build;
 mod clients;
 mod programs;
+mod sweep;
 
 use std::process::Command;
 
@@ -34,9 +35,11 @@ const BUILD: &str = "build";
 const BROWSER: &str = "browser";
 /// The benchmark of the JavaScript client.
 const JAVASCRIPT: &str = "javascript";
+/// The benchmark of all interfaces. The target of this name is only its driver for Rust.
+const SWEEP: &str = "sweep";
 /// The benchmarks that are Python scripts, and measure the program from outside.
-const SCRIPTS: [&str; 9] = [
-    "bulk", "expiry", "fan-out", "fleet", "gateway", "growth", "mirrors", "query", "sizes",
+const SCRIPTS: [&str; 8] = [
+    "bulk", "expiry", "fan-out", "fleet", "gateway", "mirrors", "query", "sizes",
 ];
 
 /// The options of `cargo xtask bench`.
@@ -45,7 +48,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag`, `cluster`, `http`, `link` and `sizes`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, growth, http, javascript, link, mirrors, query, rules or sizes
+    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, http, javascript, link, mirrors, query, rules, sizes or sweep
     name: String,
     /// Arguments for the benchmark itself
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -77,6 +80,9 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if options.name == JAVASCRIPT {
         return clients::javascript(workspace, &options.arguments);
+    }
+    if options.name == SWEEP {
+        return sweep::run(workspace, &options.arguments);
     }
     if options.name == RUNS_CLIENTS
         && let [first, seconds @ ..] = &options.arguments[..]

@@ -26,11 +26,11 @@ export class Base extends TestNode {
   #phones = [];
 
   /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`. */
-  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files } = {}) {
+  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files, testMsMax = TEST_MS_MAX } = {}) {
     const own = `--name base/main --data data --store ${store} --access keys --http-tokens tokens --http-files app`.split(" ");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
-    const late = setTimeout(() => base.#phones.forEach((phone) => phone.end()), TEST_MS_MAX);
+    const late = setTimeout(() => base.#phones.forEach((phone) => phone.end()), testMsMax);
     t.after(async () => {
       clearTimeout(late);
       await Promise.all(base.#phones.map((phone) => phone.end()));

@@ -27,16 +27,23 @@ pub(super) fn run(workspace: &Workspace, seconds: &[String]) -> Result<bool, Xta
             "this benchmark needs `redis-server`: install Debian's package of that name",
         ));
     }
-    let root = workspace.root();
-    let status = Command::new(install::python(workspace, "redis", PYTHON_PACKAGES)?)
-        .arg("-B")
-        .arg(root.join("bench/scripts/http_clients.py"))
+    let status = python(workspace, "http_clients.py")?
         .arg(build_with(workspace, PROFILE, &[])?)
         .args(seconds)
-        .env("PYTHONPATH", root.join("clients/python/src"))
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run python: {error}")))?;
     Ok(status.success())
+}
+
+/// The command for a script of `bench/scripts` that imports the Python client.
+pub(super) fn python(workspace: &Workspace, script: &str) -> Result<Command, XtaskError> {
+    let root = workspace.root();
+    let mut python = Command::new(install::python(workspace, "redis", PYTHON_PACKAGES)?);
+    python
+        .arg("-B")
+        .arg(root.join("bench/scripts").join(script));
+    python.env("PYTHONPATH", root.join("clients/python/src"));
+    Ok(python)
 }
 
 pub(super) fn javascript(workspace: &Workspace, arguments: &[String]) -> Result<bool, XtaskError> {
