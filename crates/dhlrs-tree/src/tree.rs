@@ -268,7 +268,12 @@ impl ReactiveTree {
                     self.bag = before.clone();
                 }
             })?;
-            list.extend(lost.apply(&mut self.bag, &ops, revision));
+            let apply = if before.is_some() {
+                Lost::apply
+            } else {
+                Lost::apply_last
+            };
+            list.extend(apply(&mut lost, &mut self.bag, &ops, revision));
             if let Edit::Materialise { .. } = guarded.edit {
                 self.lazy.note_materialised(&self.bag, &ops);
             }

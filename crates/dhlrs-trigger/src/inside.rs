@@ -2,6 +2,7 @@
 //! branch receive these changes.
 
 mod packed;
+pub(crate) mod version;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use dhlrs_bag::{
 };
 use dhlrs_path::{Path, Pattern};
 
+use self::version::Version;
 use crate::reach::{paths, touches_below};
 use crate::window::change_bytes;
 
@@ -31,7 +33,7 @@ const MOVES_FOLLOWED_MAX: usize = 16;
 pub struct Inside {
     /// The trees before and after the changes. The earlier tree is not needed if the revision only adds children to one
     /// bag.
-    trees: Option<(Option<Snapshot>, Snapshot)>,
+    trees: Option<(Option<Version>, Version)>,
     /// The bag to which the revision added children. `None`: the revision also made other changes.
     added_to: Option<NodeId>,
     /// The regions: non-overlapping paths where branches were added, removed or replaced. The key is the index of the
@@ -70,6 +72,16 @@ impl Inside {
         changes: &[Change],
         from: usize,
         before: Option<Snapshot>,
+        after: impl FnOnce() -> Snapshot,
+    ) -> Self {
+        Self::since(changes, from, before.map(Version::Whole), after)
+    }
+
+    /// Like [`new`](Self::new). If `before` is a copied branch, `changes` has only one change of a branch, at that path.
+    pub(crate) fn since(
+        changes: &[Change],
+        from: usize,
+        before: Option<Version>,
         after: impl FnOnce() -> Snapshot,
     ) -> Self {
         let mut tops = BTreeMap::new();
@@ -127,14 +139,31 @@ impl Inside {
         }
         // The id index is needed only to follow moves. Retaining it is costly: each new bag node of a replica would
         // copy part of the index.
-        let trimmed = |tree: Snapshot| match has_moves {
-            true => tree,
-            false => tree.without_id_index(),
+        let trimmed = |tree: Snapshot| {
+            Version::Whole(if has_moves {
+                tree
+            } else {
+                tree.without_id_index()
+            })
         };
         let added_to = added_to(changes);
-        let before = before.map(|before| added_to.is_none().then(|| trimmed(before)));
+        let trees = before.map(|before| {
+            let after = after();
+            let (before, copied) = match before {
+                Version::Whole(tree) => (trimmed(tree), None),
+                Version::Branch(_) => {
+                    let region = regions.values().flatten().next();
+                    let top = region.and_then(|region| after.stored_node(&region.path));
+                    (before, Version::of_branch(&after, top))
+                }
+            };
+            (
+                added_to.is_none().then_some(before),
+                copied.unwrap_or_else(|| trimmed(after)),
+            )
+        });
         Self {
-            trees: before.map(|before| (before, trimmed(after()))),
+            trees,
             added_to,
             regions,
             covered,
@@ -151,8 +180,8 @@ impl Inside {
     /// revisions only add children to the same bag.
     #[doc(hidden)]
     pub fn drop_trees_for(&mut self, next: &Self) -> bool {
-        let is_served =
-            self.added_to.is_some() && self.added_to == next.added_to && next.trees.is_some();
+        let is_whole = matches!(next.trees, Some((_, Version::Whole(_))));
+        let is_served = self.added_to.is_some() && self.added_to == next.added_to && is_whole;
         if is_served {
             self.trees = None;
         }
@@ -246,8 +275,11 @@ pub(crate) fn tell<'c>(
     let mut look = Look {
         pattern,
         inside,
-        before: before.as_ref(),
-        after,
+        before: before
+            .as_ref()
+            .map(|before| before.tree().ok_or(NotKept))
+            .transpose()?,
+        after: after.tree().ok_or(NotKept)?,
         found: Vec::new(),
         bytes: 0,
         bytes_max: INSIDE_BYTES_MAX.saturating_sub(told.inside_bytes),

@@ -1,9 +1,10 @@
 //! Tracks the descendants that ops remove from bags. A change identifies only the bag that was removed or replaced.
 
 use dhlrs_bag::{
-    Attributes, Bag, BagNode, Change, ChangeKind, Changes, Content, NodeId, Op, Snapshot, Value,
+    Attributes, Bag, BagNode, Change, ChangeKind, Changes, Content, ImageRow, NodeId, Op, Value,
 };
 
+use crate::inside::version::Version;
 use crate::{Departed, Inside};
 
 /// Estimated memory overhead of one node in bytes, excluding its value and attributes.
@@ -18,7 +19,7 @@ pub struct Lost {
     pub bytes: u64,
     /// The tree before the first change of a whole branch, and the number of changes that precede that change. `None`:
     /// no branch has changed.
-    pub before: Option<(usize, Snapshot)>,
+    before: Option<(usize, Version)>,
     /// The number of changes so far.
     told: usize,
 }
@@ -27,6 +28,10 @@ impl Lost {
     /// Applies ops like [`Bag::apply`], and records the removed descendants. This walks each removed bag once more than
     /// [`Bag::apply`] does.
     pub fn apply(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
+        debug_assert!(
+            self.told == 0 || !matches!(self.before, Some((_, Version::Branch(_)))),
+            "ops follow the last ones"
+        );
         let mut changes = Vec::new();
         let mut from = 0;
         for (at, op) in ops.iter().enumerate() {
@@ -40,7 +45,7 @@ impl Lost {
                 from = at;
             }
             if self.before.is_none() && is_of_branch(bag, op) {
-                self.before = Some((self.told + changes.len(), bag.snapshot()));
+                self.before = Some((self.told + changes.len(), Version::Whole(bag.snapshot())));
             }
             if let Some(node) = taken.and_then(|id| bag.node_by_id(id)) {
                 self.note(&node);
@@ -57,16 +62,31 @@ impl Lost {
         changes
     }
 
+    /// Like [`apply`](Self::apply), for the last ops of a revision. A revision that only replaces, adds or removes one small branch
+    /// then keeps no snapshot.
+    pub fn apply_last(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
+        if let [op @ (Op::Insert { .. } | Op::Write { .. } | Op::Remove { .. })] = ops
+            && self.told == 0
+            && self.before.is_none()
+            && is_of_branch(bag, op)
+        {
+            let top = taken_from(op).and_then(|id| bag.node_by_id(id));
+            self.before = Version::of_branch(bag, top).map(|branch| (0, branch));
+        }
+        self.apply(bag, ops, revision)
+    }
+
     /// Records the tree as it is before a replica applies a batch of events.
     pub fn note_before(&mut self, bag: &Bag) {
         let told = self.told;
-        self.before.get_or_insert_with(|| (told, bag.snapshot()));
+        self.before
+            .get_or_insert_with(|| (told, Version::Whole(bag.snapshot())));
     }
 
     /// Counts the changes from applying one batch of events, and the bytes that these changes removed from the tree.
     pub fn note_told(&mut self, changes: &[Change]) {
         self.told += changes.len();
-        let Some((_, before)) = &self.before else {
+        let Some((_, Version::Whole(before))) = &self.before else {
             return;
         };
         for change in changes {
@@ -90,7 +110,7 @@ impl Lost {
             Some((from, before)) => (*from, Some(before.clone())),
             None => (0, None),
         };
-        Inside::new(&changes.list, from, before, || bag.snapshot())
+        Inside::since(&changes.list, from, before, || bag.snapshot())
     }
 
     fn note(&mut self, node: &BagNode<'_>) {
@@ -157,4 +177,11 @@ pub fn node_bytes(node: &BagNode<'_>) -> u64 {
     };
     let attributes: &Attributes = node.attributes();
     NODE_BYTES + value(node.value()) + stored + attributes.encoded_bytes() as u64
+}
+
+/// Like [`node_bytes`], for the row of a node.
+pub(crate) fn row_bytes(row: &ImageRow) -> u64 {
+    NODE_BYTES
+        + (row.value.as_ref().map_or(0, Value::encoded_bytes) + row.attributes.encoded_bytes())
+            as u64
 }

@@ -51,11 +51,15 @@ impl Ground for OwnedTree<'_> {
     fn take(
         &mut self,
         ops: &[Op],
-        _: Stands<'_>,
+        stands: Stands<'_>,
         revision: u64,
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal> {
-        Ok(lost.apply(self.bag, ops, revision))
+        Ok(if stands.is_last {
+            lost.apply_last(self.bag, ops, revision)
+        } else {
+            lost.apply(self.bag, ops, revision)
+        })
     }
 
     fn take_back(&mut self) {

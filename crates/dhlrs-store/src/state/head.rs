@@ -182,7 +182,7 @@ impl Head {
                 answer,
             } => {
                 let mut lost = Lost::default();
-                let list = lost.apply(&mut self.bag, &ops, meta.revision);
+                let list = lost.apply_last(&mut self.bag, &ops, meta.revision);
                 self.revision = meta.revision;
                 self.note_write(materialised, answer, 0);
                 let changes = Changes {

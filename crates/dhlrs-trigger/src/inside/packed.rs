@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Bag, BagNode, ImageCounters, ImageRow, Snapshot};
+use dhlrs_bag::{BagNode, ImageRow};
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
+use super::version::{Version, row, tree_of};
 use super::{Inside, Region};
-use crate::lost::node_bytes;
+use crate::lost::{node_bytes, row_bytes};
 
 #[derive(Serialize, Deserialize)]
 struct Packed {
@@ -55,11 +56,11 @@ impl Inside {
                 .push(Region { path, with_top });
         }
         let before = match packed.before {
-            Some(rows) => Some(tree_of(rows)?),
+            Some(rows) => Some(Version::Whole(tree_of(rows)?)),
             None => None,
         };
         Some(Self {
-            trees: Some((before, tree_of(packed.after)?)),
+            trees: Some((before, Version::Whole(tree_of(packed.after)?))),
             added_to: None,
             regions,
             covered: packed.covered.into_iter().collect(),
@@ -68,7 +69,15 @@ impl Inside {
     }
 
     /// Returns the regions of a tree and their ancestors, in pre-order.
-    fn rows(&self, tree: &Snapshot, bytes_left: &mut u64) -> Option<Vec<ImageRow>> {
+    fn rows(&self, version: &Version, bytes_left: &mut u64) -> Option<Vec<ImageRow>> {
+        let tree = match version {
+            Version::Whole(tree) => tree,
+            Version::Branch(branch) => {
+                *bytes_left =
+                    bytes_left.saturating_sub(branch.rows.iter().skip(1).map(row_bytes).sum());
+                return (*bytes_left > 0).then(|| branch.rows.clone());
+            }
+        };
         // Each branch lists the nodes from below the root down to a region. Sorting makes shared ancestors adjacent.
         let regions = self.regions.values().flatten();
         let tops = regions.filter_map(|region| tree.stored_node(&region.path));
@@ -107,24 +116,4 @@ impl Inside {
         }
         Some(rows)
     }
-}
-
-fn row(node: BagNode<'_>, depth: u16) -> ImageRow {
-    ImageRow {
-        depth,
-        id: node.id(),
-        label: (depth > 0).then(|| node.label().clone()),
-        value: node.stored_value().cloned(),
-        attributes: node.attributes().clone(),
-        resolver: None,
-        revision: 0,
-    }
-}
-
-fn tree_of(rows: Vec<ImageRow>) -> Option<Snapshot> {
-    let counters = ImageCounters {
-        revision: 0,
-        next_id: u64::MAX,
-    };
-    Some(Bag::restore(counters, rows).ok()?.snapshot())
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use dhlrs_bag::{Bag, Branch, Change, ChangeKind, Changes, Edit, Meta, Row, Shown, Value};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_trigger::{
-    Event, Flow, Inside, Kinds, NotKept, Reactions, Selector, Subscription, Triggers,
+    Event, Flow, Inside, Kinds, Lost, NotKept, Reactions, Selector, Subscription, Triggers,
 };
 use proptest::prelude::*;
 
@@ -355,6 +355,26 @@ fn edit() -> impl Strategy<Value = Edit> {
 }
 
 proptest! {
+    #[test]
+    fn a_copied_branch_tells_the_same_as_two_snapshots(
+        edits in prop::collection::vec(edit(), 1..16),
+        listens in prop::sample::select(vec!["**", "*.*", "a.**", "*.b.*", "**.c", "a.*.c"]),
+    ) {
+        let selector = Selector::new(pattern(listens), Kinds::ALL);
+        let mut told = Told::default();
+        for edit in edits {
+            let (mut bag, mut lost) = (told.bag.clone(), Lost::default());
+            let ops = bag.order(&edit.clone().into()).unwrap_or_default();
+            let (changes, inside) = told.edit(edit);
+            prop_assert_eq!(&lost.apply_last(&mut bag, &ops, told.revision), &changes.list);
+            let copied = lost.inside(&changes, &bag);
+            let saved = copied.pack(&mut { u64::MAX }).map(|bytes| Inside::unpack(&bytes).unwrap());
+            for other in saved.iter().chain([&copied]) {
+                prop_assert_eq!(tell(&mut selector.clone(), &changes, other), tell(&mut selector.clone(), &changes, &inside));
+            }
+        }
+    }
+
     // Folding a pattern's changes yields exactly the matching paths and their content.
     #[test]
     fn notifications_add_up_to_the_matching_nodes(
@@ -447,4 +467,45 @@ fn a_tree_is_wanted_for_a_branch_that_may_hold_subscribed_nodes() {
     assert!(triggers.wants_tree(&changes));
     let (changes, _) = told.edit(Edit::set("others.o1".parse().unwrap(), record(1)));
     assert!(!triggers.wants_tree(&changes));
+}
+
+#[test]
+fn a_record_of_any_size_is_told_by_its_fields() {
+    let fields = |count: i64, value: i64| {
+        let rows = (0..count).map(|n| Row::value(0, format!("f{n}").parse().unwrap(), value));
+        Edit::set(
+            "sites.s1".parse().unwrap(),
+            Branch::from_rows(rows).unwrap(),
+        )
+    };
+    let mut bag = Bag::new();
+    bag.edit(fields(1, 0)).unwrap();
+    let mut before = 1;
+    // Records of up to 64 fields are copied, and larger ones keep snapshots.
+    for (revision, count) in (2..).zip([64, 65, 65, 64, 3, 200, 0]) {
+        let ops = bag.order(&fields(count, revision).into()).unwrap();
+        let mut lost = Lost::default();
+        let changes = Changes {
+            meta: Meta::default(),
+            list: lost.apply_last(&mut bag, &ops, revision as u64),
+            transaction: false,
+        };
+        let inside = lost.inside(&changes, &bag);
+        let found = tell(
+            &mut Selector::new(pattern("sites.*.*"), Kinds::ALL),
+            &changes,
+            &inside,
+        );
+        let of = |kind| found.iter().filter(|change| change.kind == kind).count() as i64;
+        let expected = [
+            before.min(count),
+            (count - before).max(0),
+            (before - count).max(0),
+        ];
+        assert_eq!(
+            [ChangeKind::Value, ChangeKind::Insert, ChangeKind::Remove].map(of),
+            expected
+        );
+        before = count;
+    }
 }
