@@ -25,7 +25,7 @@ EXAMPLES_PER_OPERATION = 60
 COMMAND_S_MAX = 900
 REQUEST_S_MAX = 60
 # Files and the WebSocket, where random requests would only get errors.
-STATIC_URLS = r"^/(page/|app/|link|openapi)"
+STATIC_URLS = r"^/(page/|app/|link|v2/socket|openapi)"
 
 RULES = """\
 fact Order(total: number) at "main/orders.{order}"

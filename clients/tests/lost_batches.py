@@ -1,4 +1,4 @@
-"""The answer of each batch is lost, and the retries go to another member. Each add counts once.
+"""Batches and sockets lose their answers, and retries go to another member. Each add counts once.
 
 Usage, with the Python client installed: DHLRS=PROGRAM python clients/tests/lost_batches.py
 """

@@ -1,9 +1,14 @@
-"""An HTTP relay in front of a node, which drops, delays and answers 502."""
+"""An HTTP relay in front of a node, which drops, delays and answers 502.
+
+On a WebSocket, each message counts as a batch, and each fault but a delay ends the connection.
+"""
 
 import contextlib
 import http.client
 import http.server
+import itertools
 import random
+import socket
 import threading
 import time
 from collections import Counter
@@ -51,22 +56,15 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def relay(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.on_request(self.path + body.decode())
-        draw = self.server.random
-        fault = draw.choice(FAULTS) if draw.random() < _FAULT_SHARE else None
         is_batch = self.path.startswith("/v2/batches/") and body != b"[]"
-        if self.server.batch_fault:
-            fault = self.server.batch_fault if is_batch else None
-        if is_batch:
-            self.server.batch_faults[fault] += 1
-        self.server.faults[fault] += 1
+        fault = self.fault_of(self.path + body.decode(), is_batch)
         self.close_connection = fault not in (None, "delay")
         if fault in ("502 unsent", "502 applied late"):
             self.answer(*_BAD_GATEWAY)
         if fault in ("502 unsent", "drop request"):
             return
         if fault in ("delay", "502 applied late"):
-            time.sleep(draw.uniform(0, _DELAY_S_MAX))
+            time.sleep(self.server.random.uniform(0, _DELAY_S_MAX))
         answer = self.forward(body)
         if fault == "502 applied":
             self.answer(*_BAD_GATEWAY)
@@ -74,6 +72,64 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self.answer(*answer)
 
     do_POST = do_PUT = do_PATCH = do_DELETE = relay
+
+    def fault_of(self, request, is_batch):
+        self.server.on_request(request)
+        draw = self.server.random
+        fault = draw.choice(FAULTS) if draw.random() < _FAULT_SHARE else None
+        if self.server.batch_fault:
+            fault = self.server.batch_fault if is_batch else None
+        if is_batch:
+            self.server.batch_faults[fault] += 1
+        self.server.faults[fault] += 1
+        return fault
+
+    def do_GET(self):
+        """Relays a WebSocket."""
+        self.close_connection = True
+        host, port = self.server.batch_node.split(":")
+        with contextlib.suppress(OSError), socket.create_connection((host, port)) as node:
+            node.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            head = [self.requestline, *(f"{name}: {text}" for name, text in self.headers.items())]
+            node.sendall("\r\n".join([*head, "", ""]).encode())
+            is_muted = threading.Event()
+            answers = threading.Thread(target=self.pass_answers, args=[node, is_muted], daemon=True)
+            answers.start()
+            try:
+                self.pass_messages(node, is_muted, answers)
+            finally:
+                node.shutdown(socket.SHUT_RDWR)
+
+    def pass_messages(self, node, is_muted, answers):
+        for frame, text in self.frames():
+            fault = self.fault_of(text, "\t" in text)
+            if fault in ("502 unsent", "drop request"):
+                return
+            if fault not in (None, "delay"):
+                is_muted.set()
+            if fault == "502 applied late":
+                self.connection.shutdown(socket.SHUT_RDWR)
+            if fault in ("delay", "502 applied late"):
+                time.sleep(self.server.random.uniform(0, _DELAY_S_MAX))
+            node.sendall(frame)
+            if is_muted.is_set():
+                answers.join(1)
+                return
+
+    def pass_answers(self, node, is_muted):
+        with contextlib.suppress(OSError):
+            while (piece := node.recv(1 << 16)) and not is_muted.is_set():
+                self.connection.sendall(piece)
+            self.connection.shutdown(socket.SHUT_RDWR)
+
+    def frames(self):
+        """Each frame of the client, with its text. The frames of these tests are below 64 KiB."""
+        while len(head := self.rfile.read(2)) == 2:
+            length = self.rfile.read(2) if head[1] == 0xFE else b""
+            mask = self.rfile.read(4)
+            payload = self.rfile.read(int.from_bytes(length) or head[1] & 0x7F)
+            text = bytes(byte ^ key for byte, key in zip(payload, itertools.cycle(mask)))
+            yield head + length + mask + payload, text.decode(errors="replace")
 
     def forward(self, body):
         headers = {name: text for name, text in self.headers.items() if name.lower() != "host"}

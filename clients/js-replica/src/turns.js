@@ -9,7 +9,7 @@ import { WriteOrder } from "./client/order.js";
 /** @typedef {import("./client/order.js").Leave} Leave */
 
 export class Turns {
-  #order = new WriteOrder(true);
+  #order = new WriteOrder();
   /** @type {Set<Promise<unknown>>} The ends of the waiting and running turns. */
   #open = new Set();
   /** The number of running functions of updates. */

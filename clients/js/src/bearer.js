@@ -1,9 +1,9 @@
 // The token that a client sends: a fixed one, or the result of a function.
 
 import { DhlrsError } from "./errors.js";
-import { Caller, PresentUser, userChanged } from "./present-user.js";
+import { Caller, PresentUser } from "./present-user.js";
 
-/** @import { Reply } from "./node-http.js" */
+/** @import { Reply } from "./socket.js" */
 
 /**
  * An access token, or a function that returns the token of the user who is signed in. Each operation calls it, so it must answer
@@ -18,8 +18,8 @@ import { Caller, PresentUser, userChanged } from "./present-user.js";
  * @typedef {object} SendOptions
  * @property {boolean} isRepeatable `false`: the request gets one attempt.
  * @property {boolean} isWrite
- * @property {AbortSignal} signal
- * @property {readonly Caller[]} [callers] The operations in the request. `undefined`: it is an operation of its own.
+ * @property {AbortController} stop
+ * @property {Caller} [caller] The operation that makes the request. `undefined`: it is an operation of its own.
  */
 
 export class Bearer {
@@ -48,24 +48,24 @@ export class Bearer {
    * @param {(token: string | undefined) => Promise<Reply>} attempt
    * @param {SendOptions} options
    */
-  async send(attempt, { isRepeatable, isWrite, signal, callers }) {
-    if (!this.user) return attempt(this.#fixed);
-    const all = callers ?? [new Caller(this.user)];
-    const tokens = () => Promise.race([Promise.all(all.map((caller) => caller.token())), abortOf(signal)]);
+  send(attempt, options) {
+    return this.user ? this.#sendAs(options.caller ?? new Caller(this.user), attempt, options) : attempt(this.#fixed);
+  }
+
+  /** @type {(caller: Caller, ...send: Parameters<Bearer["send"]>) => Promise<Reply>} */
+  async #sendAs(caller, attempt, { isRepeatable, isWrite, stop: { signal } }) {
+    const token = () => Promise.race([caller.token(), abortOf(signal)]);
     for (let isLast = !isRepeatable; ; isLast = true) {
-      const [token, ...others] = await tokens();
-      // The calls of such a batch go alone.
-      if (others.some((other) => other !== token)) throw userChanged();
-      const response = await attempt(token);
+      const response = await attempt(await token());
       if (response.status === 401) {
-        for (const caller of all) caller.noteRefusal();
+        caller.noteRefusal();
         if (isLast) return response;
         await response.body?.cancel();
         continue;
       }
       try {
         // The caller of a write must learn its outcome, but the answer to a read must not reach the next user.
-        if (!isWrite) await tokens();
+        if (!isWrite) await token();
         return response;
       } catch (error) {
         await response.body?.cancel();

@@ -35,7 +35,7 @@ export class Connection {
   constructor(nodes) {
     this.#nodes = nodes;
     this.#streams = new Streams(nodes);
-    this.#order = new WriteOrder(nodes.present.hasTls);
+    this.#order = new WriteOrder(() => nodes.present.hasFewConnections);
   }
 
   /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */

@@ -138,9 +138,9 @@ export class DocumentStore {
     return this.#query(pattern, options);
   }
 
-  /** @type {(pattern: string, options: Query & ReadOptions, callers?: Caller[]) => Promise<Found>} */
-  async #query(pattern, { signal, ...query }, callers) {
-    const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal, callers });
+  /** @type {(pattern: string, options: Query & ReadOptions, caller?: Caller) => Promise<Found>} */
+  async #query(pattern, { signal, ...query }, caller) {
+    const { json, revision } = await this.#nodes.json(this._url(pattern), { query: optionsOf(query), signal, caller });
     return foundOf(json, revision, pattern);
   }
 
@@ -153,9 +153,9 @@ export class DocumentStore {
    * @returns {AsyncGenerator<Found<Stated<T>>["rows"][number], void>}
    */
   async *queryAll(pattern, { after, limit, ...options } = {}) {
-    const callers = this.#callers();
+    const caller = this.#caller();
     do {
-      const found = await this.#query(pattern, { ...options, after, limit: limit || ROWS }, callers);
+      const found = await this.#query(pattern, { ...options, after, limit: limit || ROWS }, caller);
       yield* found.rows;
       after = found.after;
     } while (after);
@@ -353,8 +353,8 @@ export class DocumentStore {
     if (namesAttributes(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     const url = this._url(path);
     const calledAtMs = Date.now();
-    const callers = this.#callers();
-    const read = () => this.#order.inSlot(signal, () => this.#read(path, { signal, calledAtMs, callers, isInTurn: true }));
+    const caller = this.#caller();
+    const read = () => this.#order.inSlot(signal, () => this.#read(path, { signal, calledAtMs, caller, isInTurn: true }));
     return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
       const turn = new UpdateTurn(pathOf(path), leave);
       for (let attempt = 1; ; attempt++) {
@@ -366,7 +366,7 @@ export class DocumentStore {
         const request = { method: "PUT", query: { update: true }, body: formatDocument(value) };
         const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
         try {
-          return { ...writtenOf(await this.#order.inSlot(signal, () => this.#nodes.json(url, { callers, ...write }))), value };
+          return { ...writtenOf(await this.#order.inSlot(signal, () => this.#nodes.json(url, { caller, ...write }))), value };
         } catch (error) {
           if (!(error instanceof DhlrsError && error.kind === "precondition_failed" && attempt < attemptsMax)) throw error;
         }
@@ -461,9 +461,9 @@ export class DocumentStore {
     const url = this._url(path);
     // Only the first request waits for its turn. Behind other writes, a renewal or a release could come after the deadline.
     let requests = 0;
-    const callers = this.#callers();
+    const caller = this.#caller();
     const claim = new Claim(pathOf(path), ttlMs, (request) =>
-      requests++ === 0 ? this.#send(url, { callers, ...request }, [{ path }]) : this.#nodes.json(url, { callers, ...request }));
+      requests++ === 0 ? this.#send(url, { caller, ...request }, [{ path }]) : this.#nodes.json(url, { caller, ...request }));
     return claim.hold(await claim.take(wait ? (waitMs ?? Infinity) : 0, signal), work);
   }
 
@@ -579,8 +579,8 @@ export class DocumentStore {
   }
 
   /** Binds an operation to the present user, before it waits. `undefined`: the token is fixed. */
-  #callers() {
-    return this.#nodes.user && [new Caller(this.#nodes.user)];
+  #caller() {
+    return this.#nodes.user && new Caller(this.#nodes.user);
   }
 
   /**
@@ -592,8 +592,8 @@ export class DocumentStore {
    */
   #send(url, request, targets) {
     const calledAtMs = Date.now();
-    const callers = request.callers ?? this.#callers();
-    const send = () => this.#nodes.json(url, { calledAtMs, callers, ...request });
+    const caller = request.caller ?? this.#caller();
+    const send = () => this.#nodes.json(url, { calledAtMs, caller, ...request });
     const answer = this.#order.inTurn(this.#tree, attributed(targets), request.signal, () => this.#order.inSlot(request.signal, send));
     delayRelease(request.query?.lock, answer);
     return answer;

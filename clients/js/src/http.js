@@ -1,18 +1,23 @@
 // One request, and its failures as errors.
 
 import { DhlrsError } from "./errors.js";
-import { exchange, fetchKind, withoutProxy } from "./node-http.js";
+import { isBrowser, withoutProxy } from "./runtime.js";
+import { Sockets } from "./sockets.js";
 import { parseTyped } from "./values.js";
 import { warnOfNotes } from "./warnings.js";
 
-/** @import { Reply } from "./node-http.js" */
+/** @import { Attempt, Reply } from "./socket.js" */
 
 const TIMEOUT_MS = 60_000;
 const ANSWER_BYTES_MAX = 256 << 20;
 /** The most that is read of the body of an error. */
 const ERROR_BYTES_MAX = 64 << 10;
 /** A node refuses a token before it reads the body, so the sender of a large one may see no answer. */
-export const REPEATED_CHARACTERS_MAX = 16 << 10;
+const REPEATED_CHARACTERS_MAX = 16 << 10;
+/** A larger call would hold up the others on its socket. The URLs of all watches are one call, and may be longer. */
+const CALL_CHARACTERS_MAX = 16 << 10;
+const WATCHES_CHARACTERS_MAX = 192 << 10;
+const STREAMS_URL = "/v2/streams";
 /** A redirect would send a write a second time. */
 const FETCH_OPTIONS = /** @type {const} */ ({ redirect: "manual", duplex: "half" });
 /** The codes and words with which Node, Bun and Deno report that a connection or its TLS handshake has failed. */
@@ -42,7 +47,7 @@ const SIZE_REFUSALS = {
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
- * @property {import("./present-user.js").Caller[]} [callers] The operations in the request. It is sent only with their token.
+ * @property {import("./present-user.js").Caller} [caller] The operation that makes the request. It is sent only with that operation's token.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
@@ -53,6 +58,8 @@ export class Http {
   #bearer;
   #timeoutMs;
   #isOnLoopback;
+  #sockets;
+  #hasTls;
 
   /**
    * @param {string | URL} url
@@ -70,7 +77,13 @@ export class Http {
     this.#bearer = bearer;
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
-    this.hasTls = protocol === "https:";
+    this.#hasTls = protocol === "https:";
+    this.#sockets = new Sockets(`${this.#url.origin}${this.#prefix}/v2/socket`);
+  }
+
+  /** Whether requests share the six connections that a browser has to a host without TLS. */
+  get hasFewConnections() {
+    return !this.#sockets.isOpen && !this.#hasTls && isBrowser();
   }
 
   /**
@@ -89,18 +102,32 @@ export class Http {
    * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
    */
   json(path, request, parse = parseTyped) {
-    const { body } = request;
-    const isLean = fetchKind() === "node" && !request.isUntimed && (body === undefined || String(body).length <= REPEATED_CHARACTERS_MAX);
-    return this.#send(path, request, isLean, async (response) => ({
-      json: parse(await textOf(response, this.answerBytesMax)),
-      revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
-      leader: response.headers.get("Dhlrs-Leader") ?? undefined,
-      incompleteUntil: response.headers.get("Dhlrs-Incomplete-Until") ?? undefined,
-    }));
+    const answerOf = (/** @type {Reply} */ { headers }, /** @type {string} */ text) => ({
+      json: parse(text),
+      revision: revisionOf(headers.get("etag") ?? ""),
+      leader: headers.get("dhlrs-leader") ?? undefined,
+      incompleteUntil: headers.get("dhlrs-incomplete-until") ?? undefined,
+    });
+    return this.#send(path, request, true, (reply) => (reply.wholeText !== undefined && 3 * reply.wholeText.length <= this.answerBytesMax
+      ? answerOf(reply, reply.wholeText)
+      : textOf(reply, this.answerBytesMax).then((text) => answerOf(reply, text))));
   }
 
   /**
-   * Sends a request once. The timeout covers `read`.
+   * Opens the stream of some subscriptions. The timeout ends with its headers.
+   *
+   * @type {(subscriptions: { url: string, after?: string }[], signal: AbortSignal) => Promise<ReadableStream<Uint8Array>>}
+   */
+  stream(subscriptions, signal) {
+    return this.#send(STREAMS_URL, { method: "POST", isWrite: false, body: JSON.stringify(subscriptions), signal }, true, async ({ body, headers }) => {
+      if (body && headers.get("content-type")?.startsWith("text/event-stream")) return body;
+      await body?.cancel();
+      throw new DhlrsError("bad_answer", "the answer is not an event stream");
+    });
+  }
+
+  /**
+   * Sends a request once, through `fetch`. The timeout covers `read`.
    *
    * @template T
    * @param {string} path
@@ -112,39 +139,36 @@ export class Http {
     return this.#send(path, request, false, (response) => read(/** @type {Response} */ (response)));
   }
 
-  /** @type {<T>(path: string, request: Request, isLean: boolean, read: (response: Reply) => T | Promise<T>) => Promise<T>} */
-  async #send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, callers, msMax = Infinity, isWrite = method !== "GET" }, isLean, read) {
+  /** @type {<T>(path: string, request: Request, mayShare: boolean, read: (response: Reply) => T | Promise<T>) => Promise<T>} */
+  async #send(path, request, mayShare, read) {
+    const { method = "GET", query, headers, body, signal, isUntimed, caller, msMax = Infinity, isWrite = method !== "GET" } = request;
     signal?.throwIfAborted();
-    const url = this.#prefix + withQuery(path, query);
-    const all = { ...headers };
+    const url = query ? withQuery(path, query) : path;
     // An invalid header is a mistake of the caller, and no failure of the request.
-    if (Object.values(all).some((value) => /[^ -~]/.test(value))) new Headers(all);
-    const stop = new AbortController();
-    const abort = () => stop.abort(signal?.reason);
+    if (headers && Object.values(headers).some((value) => /[^ -~]/.test(value))) new Headers(headers);
     const timeoutMs = Math.min(this.#timeoutMs, msMax);
-    const late = () => stop.abort(new DhlrsError("timeout", `no answer within ${timeoutMs} ms`));
-    const timer = isUntimed ? undefined : setTimeout(late, timeoutMs);
+    /** @type {Attempt} */
+    const attempt = { isWrite, timeoutMs, stop: new AbortController(), mayHaveActed: false, onStop: undefined };
+    const abort = () => stop(attempt, signal?.reason);
+    const timer = isUntimed ? undefined : setTimeout(timeOut, timeoutMs, attempt);
     signal?.addEventListener("abort", abort);
-    let mayHaveActed = false;
     try {
-      const init = { method, headers: all, body, signal: stop.signal };
+      const call = mayShare && !isUntimed ? callOf(method, url, headers, body) : undefined;
       const isRepeatable = typeof body === "string" ? body.length <= REPEATED_CHARACTERS_MAX : !body;
       const response = await this.#bearer.send(async (token) => {
-        if (token) all.Authorization = `Bearer ${token}`;
-        else delete all.Authorization;
-        mayHaveActed = isWrite && !isLean;
-        const answer = await (isLean
-          ? exchange(this.#url, url, init, (isOk) => (isOk ? this.answerBytesMax : ERROR_BYTES_MAX), () => (mayHaveActed = isWrite))
-          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...FETCH_OPTIONS, ...(this.#isOnLoopback && withoutProxy()) }));
-        mayHaveActed &&= answer.status !== 401;
+        const shared = call && (token ?? "").length <= CALL_CHARACTERS_MAX ? await this.#sockets.send(call, token ?? "", attempt, url === STREAMS_URL) : undefined;
+        const answer = shared ?? (await this.#fetch(url, request, token, attempt));
+        attempt.mayHaveActed &&= answer.status !== 401;
         return answer;
-      }, { isRepeatable, isWrite, signal: stop.signal, callers });
+      }, { isRepeatable, isWrite, stop: attempt.stop, caller });
       if (!response.ok) throw await refusalOf(response, isWrite);
-      warnOfNotes(JSON.parse(response.headers.get("Dhlrs-Notes") ?? "[]"));
-      return await read(response);
+      const notes = response.headers.get("dhlrs-notes");
+      if (notes) warnOfNotes(JSON.parse(notes));
+      const result = read(response);
+      return result instanceof Promise ? await result : result;
     } catch (cause) {
       if (cause instanceof DhlrsError && cause.status !== null) throw cause;
-      if (mayHaveActed && !wasNotSent(cause)) throw outcomeUnknown(describe(cause), { cause });
+      if (attempt.mayHaveActed && !wasNotSent(cause)) throw outcomeUnknown(describe(cause), { cause });
       signal?.throwIfAborted();
       throw failureOf(cause);
     } finally {
@@ -152,7 +176,44 @@ export class Http {
       signal?.removeEventListener("abort", abort);
     }
   }
+
+  /** @type {(url: string, request: Request, token: string | undefined, attempt: Attempt) => Promise<Reply>} */
+  #fetch(url, { method = "GET", headers, body }, token, attempt) {
+    const { signal } = attempt.stop;
+    signal.throwIfAborted();
+    const all = new Headers(headers);
+    if (token) all.set("Authorization", `Bearer ${token}`);
+    attempt.mayHaveActed = attempt.isWrite;
+    return fetch(this.#url.origin + this.#prefix + url, { method, headers: all, body, signal, ...FETCH_OPTIONS, ...(this.#isOnLoopback && withoutProxy()) });
+  }
 }
+
+/** @type {(attempt: Attempt, reason: unknown) => void} */
+function stop(attempt, reason) {
+  attempt.stop.abort(reason);
+  attempt.onStop?.(reason);
+}
+
+/** @param {Attempt} attempt */
+const timeOut = (attempt) => stop(attempt, new DhlrsError("timeout", `no answer within ${attempt.timeoutMs} ms`));
+
+/**
+ * The JSON of a call over a socket. `undefined`: the request needs `fetch`.
+ *
+ * @type {(method: string, url: string, headers: Request["headers"], body: Request["body"]) => string | undefined} `url` is percent-encoded.
+ */
+function callOf(method, url, headers, body = "") {
+  const charactersMax = url === STREAMS_URL ? WATCHES_CHARACTERS_MAX : CALL_CHARACTERS_MAX;
+  if (typeof body !== "string" || url.length + body.length > charactersMax || !url.startsWith("/v2/")) return undefined;
+  let json = method === "GET" ? `{"url":"${url}"` : `{"method":"${method}","url":"${url}"`;
+  if (headers?.["Idempotency-Key"]) json += `,"key":"${headers["Idempotency-Key"]}"`;
+  if (headers?.["If-Match"]) json += `,"if_match":${JSON.stringify(headers["If-Match"])}`;
+  if (headers?.["If-None-Match"]) json += `,"if_none_match":${JSON.stringify(headers["If-None-Match"])}`;
+  return body ? `${json},"body":${body}}` : `${json}}`;
+}
+
+/** @param {string} tag `"REVISION"` or `"REVISION;HASH"`. A proxy may have marked it as weak. */
+const revisionOf = (tag) => /^(?:W\/)?"?([^";]*)/.exec(tag)?.[1] ?? "";
 
 /** @param {string | URL} url In a page, it can be a path at the page's origin. */
 function urlOf(url) {
@@ -236,7 +297,7 @@ const describe = (error) => String(error?.cause?.message || error?.cause?.code |
 
 /** @type {(response: Reply, bytesMax: number) => Promise<string>} */
 async function textOf({ body, wholeText }, bytesMax) {
-  if (wholeText === null) throw tooLarge(bytesMax);
+  if (wholeText && new TextEncoder().encode(wholeText).length > bytesMax) throw tooLarge(bytesMax);
   if (!body) return wholeText ?? "";
   const [reader, decoder] = [body.getReader(), new TextDecoder()];
   let [text, bytes] = ["", 0];

@@ -1,7 +1,6 @@
 // Requests that are retried, at one node or at the members of a cluster.
 
 import { backOff } from "./backoff.js";
-import { Batches } from "./batches.js";
 import { Bearer } from "./bearer.js";
 import { DhlrsError } from "./errors.js";
 import { Http, outcomeUnknown } from "./http.js";
@@ -29,7 +28,6 @@ const BACKOFF = { firstMs: 10, msMax: 1_000 };
 
 export class Nodes {
   #all;
-  #batches;
   #keys = new Keys();
   #retryMs;
   #probes;
@@ -52,7 +50,6 @@ export class Nodes {
     this.#probes = urls.length > 1 && (options.timeoutMs ?? Infinity) > ATTEMPT_MS;
     /** @type {(text: string) => any} */
     this.parse = exactFloats ? parseTyped : parseJson;
-    this.#batches = new Map(this.#all.map((http) => [http, new Batches(http, this.parse)]));
   }
 
   get all() {
@@ -73,8 +70,7 @@ export class Nodes {
   json(path, request, parse = this.parse) {
     const store = /^\/v2\/stores\/([^/]+)/.exec(path)?.[1];
     return this.#repeat(request, store, (http, attempt) => {
-      const sent = (store && parse === this.parse && this.#batches.get(http)?.json(store, path, attempt)) || http.json(path, attempt, parse);
-      return sent.then((answer) => {
+      return http.json(path, attempt, parse).then((answer) => {
         this.#answeredAtMs = Date.now();
         if (store && answer.leader && attempt.headers?.["Idempotency-Key"]) this.#ruleOut(http, store, answer.leader);
         return answer;
@@ -103,7 +99,7 @@ export class Nodes {
 
   /** @type {<T>(request: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
   #repeat(request, store, send) {
-    if (this.user && !request.callers) request = { ...request, callers: [new Caller(this.user)] };
+    if (this.user && !request.caller) request = { ...request, caller: new Caller(this.user) };
     if (!request.method) return this.#attempts(request, request, store, send);
     const series = this.#keys.take(Date.now());
     const headers = { Accept: WITH_DETAILS, "Idempotency-Key": series.prefix + series.number, ...request.headers };
@@ -145,7 +141,7 @@ export class Nodes {
       } catch (error) {
         if (!(error instanceof DhlrsError)) throw error;
         isInDoubt ||= error.kind === "outcome_unknown";
-        if (mayPass(error) && !request.callers?.[0].failure) {
+        if (mayPass(error) && !request.caller?.failure) {
           this.leave(http);
           await backOff(failures, BACKOFF, request.signal);
           if (Date.now() < deadline && !request.signal?.aborted) continue;
@@ -167,7 +163,7 @@ async function read(http, request, send) {
     return await send(http, { msMax: ATTEMPT_MS, ...request });
   } catch (error) {
     if (!isSilence(error)) throw error;
-    const probe = http.json("/healthz", { msMax: PROBE_MS, signal: request.signal, callers: request.callers });
+    const probe = http.json("/healthz", { msMax: PROBE_MS, signal: request.signal, caller: request.caller });
     if (await probe.then(() => false, isSilence)) throw error;
     return send(http, request);
   }

@@ -9,7 +9,7 @@ import { scopeOf } from "./paths.js";
 
 /** The writes that a connection has in flight. */
 const WRITES_MAX = 64;
-/** Without TLS, a browser has six connections to a host. This leaves one to the stream, and one to reads and renewals. */
+/** Without TLS or a socket, a browser has six connections to a host. This leaves one to the stream, and one to reads and renewals. */
 const PAGE_WRITES_MAX = 4;
 
 /** @typedef {{ op?: string, path: Path, to?: Path, if?: unknown, readsFirst?: boolean }} Target A write, or a step of a transaction. */
@@ -35,12 +35,12 @@ export class WriteOrder {
   #waiting = new Set();
   /** @type {Map<Map<string, Mode>, (targets: readonly Target[]) => void>} The claims and callbacks of running writes that have left. */
   #overtakable = new Map();
-  #freeSlots;
+  #inFlight = 0;
+  #hasFewConnections;
 
-  /** @param {boolean} hasTls */
-  constructor(hasTls) {
-    const isBrowser = "document" in globalThis || "importScripts" in globalThis;
-    this.#freeSlots = isBrowser && !hasTls ? PAGE_WRITES_MAX : WRITES_MAX;
+  /** @param {() => boolean} [hasFewConnections] */
+  constructor(hasFewConnections = () => false) {
+    this.#hasFewConnections = hasFewConnections;
   }
 
   /**
@@ -89,7 +89,7 @@ export class WriteOrder {
    */
   async inSlot(signal, send) {
     signal?.throwIfAborted();
-    const slot = this.#freeSlots-- > 0 ? undefined : new Promise((resolve) => this.#waiting.add(() => resolve(null)));
+    const slot = this.#waiting.size === 0 && this.#takeSlot() ? undefined : new Promise((resolve) => this.#waiting.add(() => resolve(null)));
     try {
       if (slot) await unlessAborted(slot, signal);
       return await send();
@@ -99,10 +99,19 @@ export class WriteOrder {
     }
   }
 
+  #takeSlot() {
+    const isFree = this.#inFlight < PAGE_WRITES_MAX || (this.#inFlight < WRITES_MAX && !this.#hasFewConnections());
+    if (isFree) this.#inFlight++;
+    return isFree;
+  }
+
   #passSlot() {
-    if (this.#freeSlots++ >= 0) return;
-    const [next] = this.#waiting;
-    if (this.#waiting.delete(next)) next();
+    this.#inFlight--;
+    for (const next of this.#waiting) {
+      if (!this.#takeSlot()) break;
+      this.#waiting.delete(next);
+      next();
+    }
   }
 
   /** @type {(key: string, mode: Mode) => Group} */

@@ -1,4 +1,4 @@
-// All watches of a connection on one stream. A browser has only six connections to a host.
+// All watches of a connection on one stream, which takes one of the node's slots.
 
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
@@ -127,8 +127,7 @@ export class Streams {
     turn.addEventListener("abort", () => stop.abort(), { signal });
     let retry;
     try {
-      const body = JSON.stringify(all.map(({ url, after }) => ({ url, after })));
-      const stream = await http.send("/v2/streams", { method: "POST", isWrite: false, body, signal }, streamOf);
+      const stream = await http.stream(all.map(({ url, after }) => ({ url, after })), signal);
       for await (const event of eventsOf(stream, { silenceMsMax: SILENCE_MS_MAX, bytesMax: http.answerBytesMax, signal })) {
         if (signal.aborted) break;
         // The others go on meanwhile.
@@ -144,13 +143,6 @@ export class Streams {
     }
     if (!turn.aborted) this.#nodes.leave(http);
   }
-}
-
-/** @param {Response} response */
-async function streamOf({ body, headers }) {
-  if (body && headers.get("Content-Type")?.startsWith("text/event-stream")) return body;
-  await body?.cancel();
-  throw new DhlrsError("bad_answer", "the answer is not an event stream");
 }
 
 /**

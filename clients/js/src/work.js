@@ -128,7 +128,7 @@ export class CallWorker {
   /** @type {(http: Http, url: string, body: string) => Promise<any>} Both requests can be repeated, so neither counts as a write. */
   async #post(http, url, body) {
     const { user, parse } = this.#nodes;
-    const request = { method: "POST", body, isWrite: false, msMax: REQUEST_MS_MAX, callers: user && [new Caller(user)] };
+    const request = { method: "POST", body, isWrite: false, msMax: REQUEST_MS_MAX, caller: user && new Caller(user) };
     return (await http.json(url, request, parse)).json;
   }
 }

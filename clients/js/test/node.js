@@ -1,9 +1,11 @@
 // A node for tests, started from the program that `DHLRS` names.
 
 import { execFile, spawn } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
+import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -84,12 +86,34 @@ export class TestNode {
   }
 }
 
-/** Serves `handle` on loopback until the test ends, and returns the URL. */
-export async function mockServer(t, handle) {
+/** Serves `handle` on loopback until the test ends, and returns the URL. Without `upgrade`, it refuses sockets. */
+export async function mockServer(t, handle, upgrade = (_, socket) => socket.end("HTTP/1.1 404 Not Found\r\n\r\n")) {
   const server = createServer(handle).listen(0, "127.0.0.1");
+  server.on("upgrade", (request, socket) => {
+    t.after(() => socket.destroy());
+    upgrade(request, socket.on("error", () => {}));
+  });
   await once(server, "listening");
   t.after(() => server.close().closeAllConnections());
   return `http://127.0.0.1:${server.address().port}`;
+}
+
+/** Passes the handshake of a socket to a node, and returns the connection to it. `pipe` it to the client. */
+export function passSocket(node, { rawHeaders }, socket) {
+  const onward = createConnection(new URL(node.url).port, "127.0.0.1").on("error", () => {});
+  const headers = rawHeaders.map((text, at) => text + (at % 2 ? "\r\n" : ": "));
+  onward.write(`GET /v2/socket HTTP/1.1\r\n${headers.join("")}\r\n`);
+  socket.on("close", () => onward.destroy()).pipe(onward);
+  return onward.on("close", () => socket.destroy());
+}
+
+/** A list that collects the URLs of `fetch` until the test ends, without replacing it. */
+export function fetchesOf(t) {
+  const urls = [];
+  const note = ({ request }) => urls.push(request.path);
+  subscribe("undici:request:create", note);
+  t.after(() => unsubscribe("undici:request:create", note));
+  return urls;
 }
 
 /** A list that collects the warnings until the test ends. */

@@ -34,7 +34,6 @@ test("an operation asks once and keeps its token, even if each token is new", as
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   const sent = [];
   const url = await mockServer(t, ({ url, method, headers }, response) => {
-    if (url.includes("batches")) return response.writeHead(404).end();
     sent.push(`${url.at(-1)} ${headers.authorization}`);
     if (sent.length === 1) response.destroy();
     else response.end(method === "GET" ? "1" : '{"incarnation":"a","revision":1}');
@@ -98,7 +97,7 @@ test("the function learns that a node has refused its cached token", async () =>
   await connect(node.url, { token }).store("main").set("lea.club", "west");
 });
 
-test("no waiting write is sent as the next user, also in a batch with that user's writes", async () => {
+test("no waiting write is sent as the next user, also in one round with that user's writes", async () => {
   const [store, session] = asPresentUser("lea");
   const path = (name) => ["lobby", "round", name];
   const former = [store.set(path("a"), 1), store.set(path("a"), 2), store.add(path("b"), 1), store.update(path("c"), () => 1)];

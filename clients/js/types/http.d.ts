@@ -20,8 +20,6 @@ export function outcomeUnknown(why: string, details: {
 }): DhlrsError;
 /** @param {number} bytesMax */
 export function tooLarge(bytesMax: number): DhlrsError;
-/** A node refuses a token before it reads the body, so the sender of a large one may see no answer. */
-export const REPEATED_CHARACTERS_MAX: number;
 /**
  * @typedef {object} Request
  * @property {string} [method]
@@ -34,7 +32,7 @@ export const REPEATED_CHARACTERS_MAX: number;
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
- * @property {import("./present-user.js").Caller[]} [callers] The operations in the request. It is sent only with their token.
+ * @property {import("./present-user.js").Caller} [caller] The operation that makes the request. It is sent only with that operation's token.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 /** The URL, the token and the limits that all requests to one node share. */
@@ -49,7 +47,8 @@ export class Http {
         answerBytesMax?: number;
     }, bearer: import("./bearer.js").Bearer);
     answerBytesMax: number;
-    hasTls: boolean;
+    /** Whether requests share the six connections that a browser has to a host without TLS. */
+    get hasFewConnections(): boolean;
     /**
      * Whether another attempt to open a stream would fail in the same way.
      *
@@ -67,8 +66,12 @@ export class Http {
         leader?: string;
         incompleteUntil?: string;
     }>;
+    stream(subscriptions: {
+        url: string;
+        after?: string;
+    }[], signal: AbortSignal): Promise<ReadableStream<Uint8Array>>;
     /**
-     * Sends a request once. The timeout covers `read`.
+     * Sends a request once, through `fetch`. The timeout covers `read`.
      *
      * @template T
      * @param {string} path
@@ -110,9 +113,9 @@ export type Request = {
      */
     isInTurn?: boolean | undefined;
     /**
-     * The operations in the request. It is sent only with their token.
+     * The operation that makes the request. It is sent only with that operation's token.
      */
-    callers?: import("./present-user.js").Caller[] | undefined;
+    caller?: import("./present-user.js").Caller | undefined;
     /**
      * Only `signal` ends the request.
      */

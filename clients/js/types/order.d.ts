@@ -13,8 +13,8 @@
  * @typedef {(onOvertaken?: (targets: readonly Target[]) => void) => void} Leave
  */
 export class WriteOrder {
-    /** @param {boolean} hasTls */
-    constructor(hasTls: boolean);
+    /** @param {() => boolean} [hasFewConnections] */
+    constructor(hasFewConnections?: () => boolean);
     /**
      * Runs `work` when all earlier writes that overlap the targets have ended.
      *

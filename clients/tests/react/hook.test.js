@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 
 import { chromiumOptions, eventually } from "../../../crates/dhlrs-http/tests/page/browser.js";
 import { connect } from "../../js/src/index.js";
-import { TestNode, mockServer } from "../../js/test/node.js";
+import { TestNode, mockServer, passSocket } from "../../js/test/node.js";
 
 const { DHLRS_REACT } = process.env;
 const load = createRequire(DHLRS_REACT);
@@ -40,14 +40,13 @@ before(async () => {
 });
 after(() => Promise.all([browser?.close(), node.stop()]));
 
-/** Serves the page over HTTP/1.1, and the node below `/db`. While `held` is a list, writes wait there. */
-async function serve(t) {
-  const site = { streams: 0, held: null };
+/** Serves the page over HTTP/1.1, and the node below `/db`. While `held` is a list, writes wait there. It refuses sockets by default. */
+async function serve(t, upgrade) {
+  const site = { streams: 0, held: null, requests: [] };
   const url = await mockServer(t, (from, to) => {
     if (from.url === "/app.js") return to.end(script);
     if (!from.url.startsWith("/db/")) return to.writeHead(200, { "Content-Type": "text/html" }).end('<main></main><script src="/app.js"></script>');
-    // Without batches, each write takes a connection.
-    if (site.held && from.url.includes("/batches/")) return to.writeHead(403).end();
+    site.requests.push(from.url);
     if (from.url.endsWith("/streams")) {
       site.streams++;
       to.on("close", () => site.streams--);
@@ -60,7 +59,7 @@ async function serve(t) {
     };
     if (site.held && from.method === "PUT") site.held.push(pass);
     else pass();
-  });
+  }, upgrade);
   site.openTab = async () => {
     const page = await browser.newPage();
     t.after(() => page.close());
@@ -130,4 +129,19 @@ test("ten tabs write over HTTP/1.1, and a hidden one resumes", async (t) => {
   await isShown(pages[0], text);
   await store.set("memo.text", "live again");
   await isShown(pages[0], "live again");
+});
+
+test("over sockets, ten tabs keep their watches open", async (t) => {
+  await store.set("memo", { text: "" });
+  await store.set("bell", "x".repeat(50_000));
+  const site = await serve(t, (from, socket) => passSocket(node, from, socket).pipe(socket));
+  const pages = [];
+  for (let at = 0; at < TABS; at++) {
+    pages.push(await site.openTab());
+    const length = await pages[at].evaluate(async () => (await (self.bells = self.store.watch("bell")).next()).value.value.length);
+    assert.equal(length, 50_000);
+  }
+  await pages[0].evaluate(() => self.store.set("bell", "rung"));
+  for (const page of pages) assert.equal(await page.evaluate(async () => (await self.bells.next()).value.value), "rung");
+  assert.deepEqual(site.requests, []);
 });

@@ -101,9 +101,13 @@ pub(crate) fn principal(options: &Options, request: &Parts) -> Option<Arc<Princi
 pub(crate) struct OwnUser;
 
 fn is_of_own_user(request: &Parts) -> bool {
-    let mut headers = request.headers.keys();
-    request.extensions.get::<OwnUser>().is_some()
-        && !headers.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()))
+    request.extensions.get::<OwnUser>().is_some() && !is_forwarded(request)
+}
+
+/// Whether a proxy has marked the request.
+pub(crate) fn is_forwarded(request: &Parts) -> bool {
+    let mut names = request.headers.keys();
+    names.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()))
 }
 
 /// Returns the refusal of a request that has no principal.

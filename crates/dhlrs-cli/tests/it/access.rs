@@ -12,6 +12,7 @@ mod proxy;
 mod reloading;
 mod removals;
 mod returns;
+mod sockets;
 mod table;
 mod tunnel;
 

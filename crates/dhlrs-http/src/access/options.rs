@@ -19,6 +19,7 @@ pub struct Options {
     pub(crate) streams_max: Option<usize>,
     pub(crate) files: Option<Arc<Path>>,
     pub(crate) has_links: bool,
+    pub(crate) has_sockets: bool,
 }
 
 #[derive(Debug, Default)]
@@ -86,6 +87,13 @@ impl Options {
         self
     }
 
+    /// Accepts WebSockets at `/v2/socket`, over which the JavaScript client sends its calls. The router checks the rights of each
+    /// call, but the program's own middleware sees only the handshake. The server must allow WebSocket upgrades.
+    pub const fn sockets(mut self) -> Self {
+        self.has_sockets = true;
+        self
+    }
+
     /// Serves a directory under `/app/`, without requiring a token. Dotfiles, and symbolic links that lead out of the
     /// directory, are not served. A request that accepts Brotli or gzip gets `FILE.br` or `FILE.gz`, unless `FILE` is newer.
     pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
@@ -93,7 +101,7 @@ impl Options {
         self
     }
 
-    /// Sets the maximum number of event streams. A single token can use up to 90 % of the streams. Each stream uses one
+    /// Sets the maximum number of event streams, and of [sockets](Self::sockets). A single token can use up to 90 % of the streams. Each stream uses one
     /// of the server's [connections](crate::Listener::connections_max).
     pub const fn streams_max(mut self, streams: usize) -> Self {
         self.streams_max = Some(streams);

@@ -3,8 +3,6 @@
 //! The calls run concurrently in one task, so their writes reach the driver together. A call that could keep the others
 //! waiting is not executed: its answer is null, and the caller sends it alone.
 
-mod call;
-
 use std::io::Write;
 use std::sync::Arc;
 
@@ -13,22 +11,21 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::append_document;
-use dhlrs_node::{LocalLookup, LocalTree};
+use dhlrs_node::LocalLookup;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::access::{Principal, Right};
+use dhlrs_wire::access::Principal;
 use futures_util::future::join_all;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
 
-use crate::access::check_place;
 use crate::read::LOCAL_BYTES_MAX;
 use crate::request::body::{self, BODY_BYTES_MAX};
 use crate::request::target::Target;
 use crate::response::failure::Failure;
 use crate::response::{JSON, answer, notes};
+use crate::server::call::{Call, look_up};
 use crate::server::store_requests::{self, Resource};
 use crate::state::Api;
-use call::Call;
 
 /// The maximum number of bag nodes that a write in a batch may replace. The write may have to read them first.
 const REPLACED_NODES_MAX: usize = 1_024;
@@ -51,11 +48,13 @@ pub(super) async fn execute(
         .turn(&api.node, store.store(), writes)
         .await;
     let _turn = api.large_bodies.turn(&api.node, text.len()).await;
+    let name = request.uri.path().rsplit('/').next().unwrap_or_default();
     let batch = Batch {
         api,
         principal,
         store,
         request,
+        prefix: format!("/v2/stores/{name}/"),
         began: Instant::now(),
     };
     let mut answers = vec![Vec::new(); calls.len()];
@@ -84,6 +83,8 @@ struct Batch<'a> {
     principal: &'a Arc<Principal>,
     store: &'a StoreAddress,
     request: &'a Parts,
+    /// The start of the URL of each call.
+    prefix: String,
     began: Instant,
 }
 
@@ -102,10 +103,10 @@ impl Batch<'_> {
         let mut document = Vec::new();
         let mut room = BATCH_READ_BYTES_MAX;
         for (call, out) in calls.iter().zip(answers) {
-            let Some(target) = call.target(self.store) else {
+            let Some(target) = call.quick_target(self.store, &call.url) else {
                 continue;
             };
-            match self.look_up(&tree, &target) {
+            match look_up(&tree, self.principal, &target) {
                 LocalLookup::NeedsStore => continue,
                 LocalLookup::Found(node) if call.is_read() => {
                     document.clear();
@@ -131,20 +132,9 @@ impl Batch<'_> {
         pending
     }
 
-    /// A path that the caller may not read counts as missing, so its refusal reveals nothing about its content.
-    fn look_up<'t>(&self, tree: &'t LocalTree, target: &Target) -> LocalLookup<'t> {
-        match target.path() {
-            Ok(path) if check_place(self.principal, Right::Read, target, path).is_ok() => {
-                tree.look_up(path)
-            }
-            Ok(_) => LocalLookup::Missing,
-            Err(_) => LocalLookup::NeedsStore,
-        }
-    }
-
     /// Executes a call as if it had come alone. `None`: `out` stays empty.
     async fn ask_store(&self, call: &Call<'_>, target: Target, out: &mut Vec<u8>) -> Option<()> {
-        let (mut request, body) = call.request(self.request)?;
+        let (mut request, body) = call.request(&self.prefix, self.request)?;
         if let Some(users) = &self.api.users {
             users.charge(&mut request).ok()?;
         }

@@ -2,26 +2,18 @@
 
 use std::net::SocketAddr;
 
-use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::request::Parts;
 use axum::response::Response;
 use dhlrs_transport_websocket::upgraded;
-use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
 use crate::response::failure::Failure;
+use crate::server::upgrade;
 use crate::state::Api;
 
-pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure> {
-    let (Some(answer), Some(upgrade)) = (
-        upgraded::answer(request),
-        request.extensions.get::<OnUpgrade>().cloned(),
-    ) else {
-        return Err(Failure::usage("this URL accepts only WebSocket connections").hint(
-            "a proxy has to pass on the headers `Upgrade`, `Connection` and `Host`, with HTTP/1.1",
-        ));
-    };
+pub(crate) fn open(api: &Api, request: &Parts) -> Result<Response, Failure> {
+    let (answer, upgrade) = upgrade::accept(request)?;
     let peer = request
         .extensions
         .get::<ConnectInfo<SocketAddr>>()
@@ -34,5 +26,5 @@ pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure
                 .await;
         }
     });
-    Ok(answer.map(|()| Body::empty()))
+    Ok(answer)
 }

@@ -7,7 +7,9 @@ use std::{fmt, io};
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use axum::http::{Request, header};
 use dhlrs_transport::Medium;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -15,6 +17,7 @@ use hyper_util::service::TowerToHyperService;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -174,7 +177,13 @@ async fn requests(
     router: Router,
 ) -> io::Result<()> {
     let router = TowerToHyperService::new(router);
-    let service = service_fn(move |mut request| {
+    let (holders, slot) = watch::channel(());
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        if request.headers().contains_key(header::UPGRADE) {
+            request
+                .extensions_mut()
+                .insert(ConnectionSlot(slot.clone()));
+        }
         request.extensions_mut().insert(ConnectInfo(peer));
         if let Some(user) = user {
             request.extensions_mut().insert(user);
@@ -189,5 +198,18 @@ async fn requests(
         .serve_connection(TokioIo::new(socket), service)
         .with_upgrades()
         .await
-        .map_err(io::Error::other)
+        .map_err(io::Error::other)?;
+    holders.closed().await;
+    Ok(())
+}
+
+/// An upgraded connection counts towards the limit of its listener as long as it holds this.
+#[derive(Clone, Debug)]
+pub(super) struct ConnectionSlot(watch::Receiver<()>);
+
+impl ConnectionSlot {
+    /// Ends when the listener stops serving.
+    pub(super) async fn revoked(mut self) {
+        _ = self.0.changed().await;
+    }
 }

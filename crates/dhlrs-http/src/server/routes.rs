@@ -25,7 +25,7 @@ use crate::request::target::V2;
 use crate::response::failure::Failure;
 use crate::response::json_answer;
 use crate::server::store_requests::{self, Resource};
-use crate::server::{batch, link};
+use crate::server::{batch, link, socket};
 use crate::state::Api;
 use crate::state::large_bodies::LARGE_BYTES_MIN;
 use crate::stream::bundle;
@@ -40,7 +40,7 @@ const DATA_POLICY: &str = "default-src 'none'; sandbox; frame-ancestors 'none'";
 const APP_POLICY: &str = "frame-ancestors 'self'";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Route {
+pub(super) enum Route {
     Page,
     Files,
     Link,
@@ -56,6 +56,7 @@ enum Route {
     Work,
     Streams,
     Batch,
+    Socket,
     /// The URL of a store that lacks [`V2`].
     Unversioned,
 }
@@ -76,6 +77,7 @@ const ROUTES: &[(&str, Route)] = &[
     ("/stores/", Route::Stores),
     ("/stores/{*rest}", Route::Tree),
     ("/streams", Route::Streams),
+    ("/socket", Route::Socket),
     ("/batches/{store}", Route::Batch),
     ("/transactions/{store}", Route::Transaction),
     ("/nodes/{machine}/{process}/stores/{*rest}", Route::Tree),
@@ -104,6 +106,7 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
             // Leave `/app/` free for the embedding program's own routes.
             Route::Files if options.files.is_none() => &[],
             Route::Link if !options.has_links => &[],
+            Route::Socket if !options.has_sockets => &[],
             _ => &route.mounts(),
         };
         for &(prefix, route) in mounts {
@@ -122,11 +125,7 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let began = Instant::now();
     let (mut request, body) = request.into_parts();
     let (body, progress) = body::Progress::of(body);
-    let principal = match (access::principal(&api.options, &request), &api.users) {
-        (Some(principal), _) => Ok(principal),
-        (None, Some(users)) => Box::pin(users.admit(&mut request)).await,
-        (None, None) => Err(access::unknown_caller(&api.options, &request)),
-    };
+    let principal = admit(&api, &mut request).await;
     let revocable =
         |body| access::until_withdrawn(&api.options, &request, principal.as_ref().ok(), body);
     let (mut answer, origin) = match access::check_site(
@@ -176,11 +175,20 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     }
 }
 
-async fn dispatch(
+/// Returns the caller of a request. It adds a signed-in user, and that user's quota, to the request.
+pub(super) async fn admit(api: &Api, request: &mut Parts) -> Result<Arc<Principal>, Failure> {
+    match (access::principal(&api.options, request), &api.users) {
+        (Some(principal), _) => Ok(principal),
+        (None, Some(users)) => Box::pin(users.admit(request)).await,
+        (None, None) => Err(access::unknown_caller(&api.options, request)),
+    }
+}
+
+pub(super) async fn dispatch(
     api: &Arc<Api>,
     route: Route,
     request: &Parts,
-    principal: Result<&Arc<Principal>, &Failure>,
+    caller: Result<&Arc<Principal>, &Failure>,
     body: Body,
 ) -> Result<Response, Failure> {
     // If its preflight failed, a page of another origin could not read the hint.
@@ -213,7 +221,7 @@ async fn dispatch(
     } else {
         api.bodies.acquire().await.ok()
     };
-    let principal = || principal.map_err(Failure::clone);
+    let principal = || caller.map_err(Failure::clone);
     let parameters = || Parameters::parse(request.uri.query());
     let target = || access::target(principal()?, request.uri.path(), api.node.name());
     let sees_all = || match principal()?.scope(Right::Read, true).has_all_stores() {
@@ -224,7 +232,8 @@ async fn dispatch(
         Route::Page => page::file(request.uri.path()).ok_or_else(unknown),
         Route::Unversioned => Err(unversioned(request)),
         Route::Files => Box::pin(files::get(api.options.files.as_ref(), request)).await,
-        Route::Link => Box::pin(link::open(api, request)).await,
+        Route::Link => link::open(api, request),
+        Route::Socket => socket::open(api, request, caller),
         Route::OpenApi => Ok(json_answer(StatusCode::OK, openapi::document().to_string())),
         Route::Health => {
             api.node.status_of(None).await?;
@@ -288,11 +297,35 @@ async fn dispatch(
 }
 
 impl Route {
+    /// Returns the route of a call over a socket. `None`: the URL is unknown, or has no prefix [`V2`].
+    pub(super) fn of_call(url_path: &str) -> Option<Self> {
+        let url_path = url_path.strip_prefix(V2)?;
+        let matches = |pattern: &str| {
+            let mut segments = url_path.split('/');
+            for part in pattern.split('/') {
+                match (part.as_bytes(), segments.next()) {
+                    ([b'{', b'*', ..], Some(_)) => return true,
+                    ([b'{', ..], Some(segment)) if !segment.is_empty() => {}
+                    (_, Some(segment)) if segment == part => {}
+                    _ => return false,
+                }
+            }
+            segments.next().is_none()
+        };
+        let mut routes = ROUTES.iter().filter(|(_, route)| {
+            !matches!(
+                route,
+                Self::Page | Self::Files | Self::Link | Self::Socket | Self::Batch
+            )
+        });
+        routes.find_map(|&(pattern, route)| matches(pattern).then_some(route))
+    }
+
     /// Returns each prefix of this route's path, with the route that answers there.
     fn mounts(self) -> Vec<(&'static str, Self)> {
         match self {
             Self::Page | Self::Files | Self::Link | Self::Unversioned => vec![("", self)],
-            Self::Streams | Self::Batch | Self::Work => vec![(V2, self)],
+            Self::Streams | Self::Batch | Self::Socket | Self::Work => vec![(V2, self)],
             Self::Stores | Self::Tree | Self::Transaction => {
                 vec![(V2, self), ("", Self::Unversioned)]
             }
@@ -325,7 +358,7 @@ pub(crate) async fn fallback() -> Response {
     answer
 }
 
-fn unknown() -> Failure {
+pub(super) fn unknown() -> Failure {
     Failure::new(StatusCode::NOT_FOUND, "no_url", "there is no such URL")
         .hint("a bag node is at /v2/stores/STORE/PATH; /openapi.json describes all URLs")
 }

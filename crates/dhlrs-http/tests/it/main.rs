@@ -13,6 +13,7 @@ mod monitoring;
 mod positions;
 mod requests;
 mod shortcuts;
+mod sockets;
 mod streams;
 mod unversioned;
 mod world;

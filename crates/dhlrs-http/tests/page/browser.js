@@ -38,7 +38,8 @@ function firefoxOptions() {
 
 /**
  * A tab that is ready to load the inspector of a node. `page.problems` collects exceptions, errors in the console (which
- * include violations of the Content Security Policy), dialogs, and requests to other hosts.
+ * include violations of the Content Security Policy), dialogs, and requests to other hosts. `page.calls` collects the URLs of
+ * requests, also of those over a socket.
  */
 export async function newTab(browser, url, options = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
@@ -49,6 +50,11 @@ export async function newTab(browser, url, options = {}) {
   page.on("console", (line) => line.type() === "error" && page.problems.push(line.text()));
   page.on("dialog", (dialog) => page.problems.push(`dialog: ${dialog.message()}`) && dialog.dismiss());
   page.on("request", (request) => new URL(request.url()).origin !== url && page.problems.push(`request: ${request.url()}`));
+  page.calls = [];
+  page.on("request", (request) => page.calls.push(request.url().slice(url.length)));
+  page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => {
+    for (const [, call] of String(payload).matchAll(/\t(.*)/g)) page.calls.push(JSON.parse(call).url);
+  }));
   if (DHLRS_PAGE_DIR) {
     const real = (await fetch(url, { method: "HEAD" })).headers;
     const headers = Object.fromEntries(["content-security-policy", "x-content-type-options"].map((name) => [name, real.get(name)]));

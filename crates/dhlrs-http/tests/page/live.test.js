@@ -33,7 +33,7 @@ function rowsOf(bag, depth = 1) {
 }
 
 const exported = async (node) => rowsOf(JSON.parse(await node.run("export", "//main")));
-const ofOtherCause = (problems) => problems.filter((text) => !text.startsWith("Failed to load resource"));
+const ofOtherCause = (problems) => problems.filter((text) => !/^(Failed to load resource|WebSocket connection to)/.test(text));
 
 test("after 1,000 changes and SIGKILL, the page shows what `export` shows", async (t) => {
   const { node, page, store } = await setUp(t, "--data", "data");
@@ -84,8 +84,6 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   const large = Object.fromEntries(Array.from({ length: LARGE_CHILDREN }, (_, at) => [`k${at}`, at]));
   writeFileSync(join(node.folder, "large.json"), JSON.stringify(large));
   await node.run("import", "//main/large", "large.json", "--timeout=2m");
-  const reads = [];
-  page.on("request", (request) => request.url().includes("/stores/") && reads.push(new URL(request.url()).search));
   await page.goto(node.url);
   await shows(page, "#tree", /100,000/);
   const tookMs = await rowOf(page, "large").evaluate(async (row) => {
@@ -107,6 +105,8 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   await page.getByLabel("Path or pattern").fill("large.#-1");
   await page.keyboard.press("Enter");
   await shows(page, "#tree [aria-selected=true]", /k99999/);
+  const reads = page.calls.filter((url) => url.includes("/stores/")).map((url) => new URL(url, node.url).search);
+  assert.notDeepEqual(reads, []);
   assert.deepEqual(reads.filter((search) => !/^\?children.*&limit=(0|200)$/.test(search)), []);
   assert.deepEqual(ofOtherCause(page.problems), []);
 });

@@ -26,7 +26,8 @@ async function open(t, hash, { statuses = [], ...options } = {}) {
     await page.context().close();
     assert.deepEqual(page.problems.filter((text) => !statuses.some((status) => text.includes(`status of ${status}`))), []);
   });
-  await Promise.all([page.waitForResponse(/v2\/streams/), page.goto(`${node.url}/#${hash}`)]);
+  await page.goto(`${node.url}/#${hash}`);
+  await eventually(() => assert.ok(page.calls.includes("/v2/streams")));
   return page;
 }
 

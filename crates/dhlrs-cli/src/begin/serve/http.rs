@@ -103,7 +103,9 @@ impl Server {
 
 fn options(args: &ServeArgs, files: &Reloading) -> Options {
     let origins = args.web.http_origin.iter();
-    let mut options = origins.fold(Options::new(), |options, origin| options.origin(origin));
+    let mut options = origins.fold(Options::new().sockets(), |options, origin| {
+        options.origin(origin)
+    });
     if let Some((jwt, _)) = &files.jwt {
         options = options.jwt(jwt.clone());
     }

@@ -37,23 +37,16 @@ const ADDITIONS: &str = "
 /// The options that the shipped file recommends.
 const RECOMMENDED: &str = "--access keys --http-tokens tokens";
 
-struct Proxied {
-    _processes: (Running, Server),
+/// nginx with the shipped configuration.
+pub(super) struct Nginx {
+    process: Running,
     /// The listener without TLS.
-    address: String,
+    pub(super) address: String,
     tls_port: u16,
-    world: World,
 }
 
-impl Proxied {
-    fn start(options: &str) -> Self {
-        Self::named("localhost", options)
-    }
-
-    fn named(server_name: &str, options: &str) -> Self {
-        let world = World::new();
-        private_file(&world, "tokens", &format!("{TOKEN} write\n"));
-        let mut node = world.serve(&words(&format!("--http 127.0.0.1:0 {options}")));
+impl Nginx {
+    pub(super) fn start(world: &World, node: &mut Server, server_name: &str) -> Self {
         let [port, tls_port] = free_ports().unwrap();
         let address = format!("127.0.0.1:{port}");
         let additions = ADDITIONS
@@ -81,9 +74,35 @@ impl Proxied {
                 .all(|port| TcpStream::connect(("127.0.0.1", *port)).is_ok())
         });
         Self {
-            _processes: (nginx, node),
+            process: nginx,
             address,
             tls_port,
+        }
+    }
+}
+
+struct Proxied {
+    _processes: (Running, Server),
+    /// The listener without TLS.
+    address: String,
+    tls_port: u16,
+    world: World,
+}
+
+impl Proxied {
+    fn start(options: &str) -> Self {
+        Self::named("localhost", options)
+    }
+
+    fn named(server_name: &str, options: &str) -> Self {
+        let world = World::new();
+        private_file(&world, "tokens", &format!("{TOKEN} write\n"));
+        let mut node = world.serve(&words(&format!("--http 127.0.0.1:0 {options}")));
+        let nginx = Nginx::start(&world, &mut node, server_name);
+        Self {
+            _processes: (nginx.process, node),
+            address: nginx.address,
+            tls_port: nginx.tls_port,
             world,
         }
     }

@@ -14,7 +14,8 @@ use dhlrs::{Error, Identity, Node, RefusalKind};
 use dhlrs_broker_testkit::skip_without;
 
 use super::callers::{TOKEN, jwt, jwt_file, private_file, status};
-use super::words;
+use super::proxy::Nginx;
+use super::{sockets, words};
 use crate::world::World;
 
 /// Machine, store and bag.
@@ -207,7 +208,7 @@ const FUTILE: &[&str] = &[
 
 #[tokio::test]
 async fn keys_tokens_and_jwts_get_the_rights_of_their_lines() {
-    if skip_without(&["openssl"]) {
+    if skip_without(&["openssl", "nginx"]) {
         return;
     }
     let mut wrong = Vec::new();
@@ -254,6 +255,9 @@ fn a_line_with_a_condition_grants_only_if_the_condition_is_true() {
     }
 }
 
+/// Returns the status for an address, a token and a request.
+type Way = fn(&str, &str, &str) -> u16;
+
 async fn differences(lines: &str, letters: &str, node_letter: char) -> Vec<String> {
     let world = World::new();
     let user = user();
@@ -280,6 +284,7 @@ async fn differences(lines: &str, letters: &str, node_letter: char) -> Vec<Strin
         "--name near/main --store main=replicated --store other --require-auth --access keys --http 127.0.0.1:0 \
          --http-tokens tokens --http-jwt jwt --connect {} --allow {} --allow {}", far.url, far.key, admin.key())));
     let address = near.http_address();
+    let nginx = Nginx::start(&world, &mut near, "localhost");
     near.dhlrs(&world, &["wait", "far/main/main"]).ok();
     let (user, admin) = (
         client(&near.url, user).await,
@@ -287,9 +292,21 @@ async fn differences(lines: &str, letters: &str, node_letter: char) -> Vec<Strin
     );
     let jwt = jwt(&world);
     let over_http = |name: &str, http: &str| {
-        let callers = [("token", TOKEN), ("JWT", &jwt)].into_iter();
-        Vec::from_iter(callers.filter(|_| !http.is_empty()).map(|(caller, token)| {
-            let seen = match status(&address, token, http) {
+        let (request, call): (Way, Way) = (status, sockets::status);
+        let callers = [
+            ("token", request, &address, TOKEN),
+            ("JWT", request, &address, &jwt),
+            ("token over a socket", call, &address, TOKEN),
+            (
+                "JWT over a socket through nginx",
+                call,
+                &nginx.address,
+                &jwt,
+            ),
+        ];
+        let callers = callers.into_iter().filter(|_| !http.is_empty());
+        Vec::from_iter(callers.map(|(caller, way, address, token)| {
+            let seen = match way(address, token, http) {
                 200 | 201 => Ok(true),
                 403 => Ok(false),
                 400 | 404 | 409 if FUTILE.contains(&name) => Ok(true),

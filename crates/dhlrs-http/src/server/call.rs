@@ -1,17 +1,19 @@
-//! One call of a batch, and the request that it stands for.
+//! One call of a batch or a socket, and the request that it stands for.
 
 use std::borrow::Cow;
 
 use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Request, header};
+use dhlrs_node::{LocalLookup, LocalTree};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::RefusalKind;
+use dhlrs_wire::access::{Principal, Right};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::access::jwt::user::User;
-use crate::access::keys;
+use crate::access::{check_place, keys};
 use crate::request::target::Target;
 use crate::response::failure::Failure;
 use crate::state::large_bodies::LARGE_BYTES_MIN;
@@ -28,9 +30,9 @@ const QUICK_OPTIONS: [&str; 12] = [
 pub(super) struct Call<'a> {
     #[serde(default)]
     method: CallMethod,
-    /// The rest of the URL after `/v2/stores/STORE/`.
+    /// In a batch, the rest of the URL after `/v2/stores/STORE/`. Over a socket, the whole path and query.
     #[serde(borrow)]
-    url: Cow<'a, str>,
+    pub(super) url: Cow<'a, str>,
     key: Option<String>,
     if_match: Option<String>,
     if_none_match: Option<String>,
@@ -79,9 +81,9 @@ impl<'a> Call<'a> {
         )
     }
 
-    /// `None`: the call must come alone, whatever the store holds.
-    pub(super) fn target(&self, store: &StoreAddress) -> Option<Target> {
-        let (path, query) = self.url.split_once('?').unwrap_or((&self.url, ""));
+    /// `url` is the rest of the call's URL after `/v2/stores/STORE/`. `None`: the call may be slow, whatever the store holds.
+    pub(super) fn quick_target(&self, store: &StoreAddress, url: &str) -> Option<Target> {
+        let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let is_quick = if self.is_read() {
             query.is_empty() && self.if_none_match.is_none()
         } else {
@@ -91,14 +93,15 @@ impl<'a> Call<'a> {
             self.body.len() < LARGE_BYTES_MIN && names.all(|name| QUICK_OPTIONS.contains(&name))
         };
         // A URL would end at the `#`.
-        if !is_quick || self.url.contains('#') {
+        if !is_quick || url.contains('#') {
             return None;
         }
         Target::below(store, path)
     }
 
-    /// Returns the request that the caller of `batch` would send for this call. `None`: HTTP cannot carry it.
-    pub(super) fn request(&self, batch: &Parts) -> Option<(Parts, Body)> {
+    /// Returns the request that the sender of `outer` would send for this call, with `prefix` before its URL. `None`: HTTP cannot
+    /// carry it.
+    pub(super) fn request(&self, prefix: &str, outer: &Parts) -> Option<(Parts, Body)> {
         let (mut request, body) = Request::new(Body::from(self.body.to_owned())).into_parts();
         request.method = match self.method {
             CallMethod::Get => Method::GET,
@@ -107,18 +110,14 @@ impl<'a> Call<'a> {
             CallMethod::Post => Method::POST,
             CallMethod::Delete => Method::DELETE,
         };
-        let (_, store) = batch.uri.path().rsplit_once('/')?;
-        request.uri = ["/v2/stores/", store, "/", &self.url]
-            .concat()
-            .try_into()
-            .ok()?;
+        request.uri = [prefix, &self.url].concat().try_into().ok()?;
         let headers = &mut request.headers;
         // The `Accept` of a read could ask for a stream.
         let inherited = [header::AUTHORIZATION]
             .into_iter()
             .chain((!self.is_read()).then_some(header::ACCEPT));
         for name in inherited {
-            if let Some(value) = batch.headers.get(&name) {
+            if let Some(value) = outer.headers.get(&name) {
                 headers.insert(name, value.clone());
             }
         }
@@ -131,10 +130,24 @@ impl<'a> Call<'a> {
                 headers.insert(name, HeaderValue::from_str(text.trim_ascii()).ok()?);
             }
         }
-        if let Some(user) = User::of(batch) {
+        if let Some(user) = User::of(outer) {
             request.extensions.insert(user.clone());
         }
         Some((request, body))
+    }
+}
+
+/// Follows the path of a quick call. A path that the caller may not read counts as missing, so its refusal reveals nothing about
+/// its content.
+pub(super) fn look_up<'t>(
+    tree: &'t LocalTree,
+    principal: &Principal,
+    target: &Target,
+) -> LocalLookup<'t> {
+    match target.path() {
+        Ok(path) if check_place(principal, Right::Read, target, path).is_ok() => tree.look_up(path),
+        Ok(_) => LocalLookup::Missing,
+        Err(_) => LocalLookup::NeedsStore,
     }
 }
 

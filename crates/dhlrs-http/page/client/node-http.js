@@ -1,1 +1,0 @@
-../../../../clients/js/src/node-http.js

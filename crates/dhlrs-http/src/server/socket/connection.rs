@@ -1,0 +1,112 @@
+//! Moves messages between a WebSocket and its calls.
+//!
+//! Calls keep running while the client does not read, because they hold permits that other clients need. New messages and long
+//! bodies wait instead.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::{SinkExt, StreamExt};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::interval;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+use crate::server::socket::calls::Calls;
+
+/// The maximum size of a message from a client.
+const SOCKET_MESSAGE_BYTES_MAX: usize = 256 << 10;
+/// A socket without calls is closed after one to two of these periods without a message. Clients close theirs earlier.
+const SOCKET_IDLE_TIME: Duration = Duration::from_secs(60);
+/// The buffer is zeroed before each read, so a large one would slow down small calls.
+const READ_BUFFER_BYTES: usize = 8 << 10;
+const WRITE_BUFFER_BYTES: usize = 32 << 10;
+
+pub(super) async fn serve(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    calls: Calls,
+) -> Result<(), Error> {
+    let config = WebSocketConfig::default()
+        .read_buffer_size(READ_BUFFER_BYTES)
+        .write_buffer_size(WRITE_BUFFER_BYTES)
+        .max_frame_size(Some(SOCKET_MESSAGE_BYTES_MAX))
+        .max_message_size(Some(SOCKET_MESSAGE_BYTES_MAX));
+    let mut socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
+    // The greeting tells a client that it has reached a node, and not another server that accepts each handshake.
+    socket.send(Message::text("")).await?;
+    let mut connection = Connection {
+        socket,
+        calls,
+        was_active: true,
+        needs_flush: false,
+    };
+    let mut periods = pin!(interval(SOCKET_IDLE_TIME));
+    poll_fn(|context| -> Poll<Result<(), Error>> {
+        if connection.advance(context)?.is_ready() {
+            return Poll::Ready(Ok(()));
+        }
+        while periods.poll_tick(context).is_ready() {
+            if !std::mem::take(&mut connection.was_active) && connection.calls.is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+            periods.reset();
+        }
+        Poll::Pending
+    })
+    .await?;
+    // Only a client that still reads gets the close frame.
+    _ = futures_util::poll!(SinkExt::close(&mut connection.socket));
+    Ok(())
+}
+
+struct Connection<S> {
+    socket: WebSocketStream<S>,
+    calls: Calls,
+    /// Whether a message has been received or sent in this period.
+    was_active: bool,
+    needs_flush: bool,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Does all work that needs no wait. `Ready`: the client has closed the socket.
+    fn advance(&mut self, context: &mut Context<'_>) -> Result<Poll<()>, Error> {
+        loop {
+            // A long body is always ready, so the task must yield to others.
+            let Poll::Ready(budget) = tokio::task::coop::poll_proceed(context) else {
+                return Ok(Poll::Pending);
+            };
+            let mut has_moved = false;
+            if self.calls.takes_messages()
+                && let Poll::Ready(message) = self.socket.poll_next_unpin(context)
+            {
+                match message.transpose()? {
+                    Some(Message::Text(text)) => self.calls.receive(text),
+                    Some(Message::Ping(_) | Message::Pong(_)) => {}
+                    _ => return Ok(Poll::Ready(())),
+                }
+                has_moved = true;
+            }
+            has_moved |= self.calls.advance(context);
+            if self.calls.outbox.has_messages() && self.socket.poll_ready_unpin(context)?.is_ready()
+            {
+                for message in self.calls.outbox.take() {
+                    self.socket.start_send_unpin(message)?;
+                }
+                self.needs_flush = true;
+                has_moved = true;
+            }
+            if has_moved {
+                self.was_active = true;
+                budget.made_progress();
+                continue;
+            }
+            if self.needs_flush && self.socket.poll_flush_unpin(context)?.is_ready() {
+                self.needs_flush = false;
+            }
+            return Ok(Poll::Pending);
+        }
+    }
+}
