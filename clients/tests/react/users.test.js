@@ -116,8 +116,9 @@ for (const hasPause of [true, false]) {
     }
     await signIn("ben");
     await ana.set("users.ana.diary", "written elsewhere");
-    site.isBusy = false;
+    // Until the client has seen the new user, a retry may still go out with the token of its own user.
     await isShown("tidy", "of Ben");
+    site.isBusy = false;
     await eventually(() => assert.deepEqual([...site.streams.values()], ["ben"]));
     assert.deepEqual(await page.evaluate(async () => [await self.loop, self.seen]), [hasPause ? "no_token" : "denied", ["of Ana"]]);
     assert.deepEqual(await page.evaluate(async () => (await self.unsent).map(({ reason }) => reason?.kind)), Array(4).fill("user_changed"));

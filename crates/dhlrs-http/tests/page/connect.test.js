@@ -5,7 +5,7 @@ import { request } from "node:http";
 import { test } from "node:test";
 
 import { connect } from "../../../../clients/js/src/index.js";
-import { TestNode, mockServer } from "../../../../clients/js/test/node.js";
+import { TestNode, mockServer, passSocket } from "../../../../clients/js/test/node.js";
 import { freePort } from "../../../../clients/js/test/ports.js";
 import { eventually, launch } from "./browser.js";
 
@@ -23,17 +23,21 @@ test("a page follows 200 paths, and its 1,000 adds give 1,000", { timeout: 600_0
   const proxy = await mockServer(t, (from, to) => {
     const member = members[from.url[1]];
     if (!member) return to.writeHead(200, { "Content-Type": "text/html" }).end();
-    // A batch has its adds in its body.
-    let text = from.url;
-    from.on("data", (piece) => (text += piece));
     const onward = request(member.url + from.url.slice(2), { method: from.method, headers: from.headers, agent: false }, (answer) => {
       answer.on("error", () => to.destroy());
-      const lost = [...text.matchAll(/\?add/g)].filter(() => ++answers % DROP_EVERY === 0);
-      if (lost.length > 0) to.destroy();
+      if (from.url.includes("?add") && ++answers % DROP_EVERY === 0) to.destroy();
       else answer.pipe(to.writeHead(answer.statusCode, answer.headers));
     });
     to.on("close", () => onward.destroy());
     from.pipe(onward).on("error", () => to.destroy());
+  }, (from, socket) => {
+    // The last member gets separate requests.
+    if (from.url[1] === "2") return socket.destroy();
+    passSocket(members[from.url[1]], from, socket).on("data", (piece) => {
+      const lost = [...String(piece).matchAll(/"value":\d+/g)].filter(() => ++answers % DROP_EVERY === 0);
+      if (lost.length > 0) socket.destroy();
+      else socket.write(piece);
+    });
   });
   const page = await browser.newPage();
   await page.goto(proxy);
