@@ -148,7 +148,7 @@ export class Http {
     if (headers && Object.values(headers).some((value) => /[^ -~]/.test(value))) new Headers(headers);
     const timeoutMs = Math.min(this.#timeoutMs, msMax);
     /** @type {Attempt} */
-    const attempt = { isWrite, timeoutMs, stop: new AbortController(), mayHaveActed: false, onStop: undefined };
+    const attempt = { isWrite, isStream: url === STREAMS_URL, timeoutMs, stop: new AbortController(), isStopped: false, mayHaveActed: false, onStop: undefined };
     const abort = () => stop(attempt, signal?.reason);
     const timer = isUntimed ? undefined : setTimeout(timeOut, timeoutMs, attempt);
     signal?.addEventListener("abort", abort);
@@ -156,7 +156,7 @@ export class Http {
       const call = mayShare && !isUntimed ? callOf(method, url, headers, body) : undefined;
       const isRepeatable = typeof body === "string" ? body.length <= REPEATED_CHARACTERS_MAX : !body;
       const response = await this.#bearer.send(async (token) => {
-        const shared = call && (token ?? "").length <= CALL_CHARACTERS_MAX ? await this.#sockets.send(call, token ?? "", attempt, url === STREAMS_URL) : undefined;
+        const shared = call && (token ?? "").length <= CALL_CHARACTERS_MAX ? await this.#sockets.send(call, token ?? "", attempt) : undefined;
         const answer = shared ?? (await this.#fetch(url, request, token, attempt));
         attempt.mayHaveActed &&= answer.status !== 401;
         return answer;
@@ -190,6 +190,7 @@ export class Http {
 
 /** @type {(attempt: Attempt, reason: unknown) => void} */
 function stop(attempt, reason) {
+  attempt.isStopped = true;
   attempt.stop.abort(reason);
   attempt.onStop?.(reason);
 }

@@ -12,9 +12,10 @@ const HANDSHAKE_MS_MAX = 2_000;
 /** The checks of a socket are counted rather than timed, so that a blocked event loop does not look like a silent node. */
 const CHECK_MS = 1_000;
 const OPENING_CHECKS_MAX = 30;
-/** After so many checks in which a call has waited and nothing has arrived, the client asks for a sign of life, or gives up. */
+/** After so many checks without a message, the client asks for a sign of life. A stream has one every 15 s. */
 const QUIET_CHECKS = 2;
-const SILENT_CHECKS_MAX = 8;
+const QUIET_STREAM_CHECKS = 20;
+const PING_CHECKS_MAX = 6;
 /** A node closes an idle socket after 60 s, and so do many proxies. */
 const IDLE_MS_MAX = 45_000;
 
@@ -25,8 +26,10 @@ const IDLE_MS_MAX = 45_000;
  *
  * @typedef {object} Attempt
  * @property {boolean} isWrite
+ * @property {boolean} isStream If it began with `fetch`, it would keep its connection for good.
  * @property {number} timeoutMs
  * @property {AbortController} stop
+ * @property {boolean} isStopped
  * @property {((reason: unknown) => void) | undefined} onStop Is called with `stop.abort`. A listener of its signal would cost more than the call.
  * @property {boolean} mayHaveActed
  */
@@ -71,8 +74,10 @@ export class Socket {
   #arrivals = 0;
   #arrivedAtMs = Date.now();
   #silentChecks = 0;
+  /** The checks since the unanswered ping. 0: there is none. */
+  #pingChecks = 0;
   #hasAnswered = false;
-  /** A call has timed out in silence, or the handshake is late. The socket only finishes its calls. */
+  /** A call has timed out in silence. The socket only finishes its calls. */
   #isSuspect = false;
   #checks = setInterval(() => this.#check(), CHECK_MS);
   /** Successive answers often have equal headers. */
@@ -107,6 +112,7 @@ export class Socket {
   /** @type {(json: string, token: string, attempt: Attempt) => Promise<Reply | undefined>} `undefined`: the call needs `fetch`. */
   send(json, token, attempt) {
     return new Promise((resolve, reject) => {
+      if (attempt.isStopped) attempt.stop.signal.throwIfAborted();
       if (this.#state === "closed") return resolve(undefined);
       /** @type {Call} */
       const call = { json, token, attempt, resolve, reject, id: 0, arrivals: 0, body: undefined, handshakeTimer: undefined };
@@ -126,7 +132,11 @@ export class Socket {
   #limitHandshake(call) {
     // A proxy may hold the handshake. Then only the first calls wait for it.
     const waitMs = this.#silentChecks > HANDSHAKE_MS_MAX / CHECK_MS ? 0 : Math.min(HANDSHAKE_MS_MAX, call.attempt.timeoutMs / 4);
-    call.handshakeTimer = setTimeout(() => this.#waiting.delete(call) && call.resolve(undefined), waitMs);
+    call.handshakeTimer = setTimeout(() => {
+      this.#waiting.delete(call);
+      call.resolve(undefined);
+      this.#flushSoon();
+    }, waitMs);
   }
 
   /** The calls of one task share a message. */
@@ -142,6 +152,8 @@ export class Socket {
       while (this.#cancelled.length > 0) this.#wire?.send(`\n${this.#cancelled.splice(0, MESSAGE_LINES_MAX).join("\n")}`);
       while (this.#waiting.size > 0 && this.#sent.size < CALLS_MAX) this.#wire?.send(this.#nextMessage());
     }
+    // A pending connection would keep a process alive.
+    if (this.#state === "connecting" && this.#waiting.size === 0) this.#close(undefined);
     this.#wire?.keepAlive(this.#sent.size + this.#waiting.size > 0);
   }
 
@@ -168,7 +180,7 @@ export class Socket {
     if (this.#state === "closed") return;
     this.#arrivals++;
     this.#arrivedAtMs = Date.now();
-    this.#silentChecks = 0;
+    this.#silentChecks = this.#pingChecks = 0;
     try {
       if (!this.isOpen) this.#greet(message);
       else if (typeof message !== "string") this.#takePiece(message);
@@ -198,6 +210,8 @@ export class Socket {
     if (json !== this.#headers.json) this.#headers = { json, headers: headersOf(json) };
     const body = wholeText !== undefined ? null : new ReadableStream({ start: (own) => void (call.body = own), cancel: () => this.#cancel(call) });
     if (!body) this.#sent.delete(call.id);
+    // A node marks the refusals of an overload like this. The limits of its sockets do not apply to a request.
+    if (!body && !call.attempt.isWrite && !call.attempt.isStream && this.#headers.headers.get("connection") === "close") return call.resolve(undefined);
     call.resolve({ ok: status[0] === "2", status: Number(status), headers: this.#headers.headers, body, wholeText });
   }
 
@@ -241,9 +255,11 @@ export class Socket {
       if (++this.#silentChecks > OPENING_CHECKS_MAX) this.#close(new DhlrsError("timeout", "the connection is not established"));
     } else if (this.#sent.size === 0) {
       if (this.#isSuspect || this.#isIdle()) this.#close(undefined);
-    } else if (this.#isSuspect || this.#silentChecks > 0 || [...this.#sent.values()].some((call) => !call.body)) {
-      if (++this.#silentChecks === QUIET_CHECKS) this.#wire?.send("");
-      if (this.#silentChecks > SILENT_CHECKS_MAX) this.#close(new DhlrsError("timeout", "the socket has been silent"));
+    } else {
+      const isWaiting = this.#isSuspect || [...this.#sent.values()].some((call) => !call.body);
+      if (++this.#silentChecks < (isWaiting ? QUIET_CHECKS : QUIET_STREAM_CHECKS) && this.#pingChecks === 0) return;
+      if (this.#pingChecks++ === 0) this.#wire?.send("");
+      if (this.#pingChecks > PING_CHECKS_MAX) this.#close(new DhlrsError("timeout", "the socket has been silent"));
     }
   }
 
@@ -256,8 +272,8 @@ export class Socket {
     this.#wire?.close();
     if (isReached && !this.#hasAnswered && cause) this.#onOutcome(false);
     for (const call of [...this.#waiting, ...this.#sent.values()]) {
-      // A write that was sent is in doubt. A read can be sent again.
-      if (isReached && !call.attempt.mayHaveActed) call.resolve(undefined);
+      // A write that was sent is in doubt. A read can be sent again, and a stream reopens on a new socket.
+      if (isReached && !call.attempt.mayHaveActed && !(call.attempt.isStream && this.#hasAnswered)) call.resolve(undefined);
       this.#end(call, cause);
     }
   }

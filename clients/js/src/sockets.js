@@ -30,16 +30,15 @@ export class Sockets {
   /**
    * Sends a call. `undefined`: it needs `fetch`.
    *
-   * @type {(call: string, token: string, attempt: Attempt, isStream: boolean) => Promise<Reply | undefined> | undefined}
+   * @type {(call: string, token: string, attempt: Attempt) => Promise<Reply | undefined> | undefined}
    */
-  send(call, token, attempt, isStream) {
+  send(call, token, attempt) {
     const kind = fetchKind();
     // Other runtimes may end a socket with their request, or would never exit while it is open.
     const open = kind === "node" ? openInNode : kind && isBrowser() && "WebSocket" in globalThis ? openInBrowser : undefined;
     if (!open) return undefined;
     if (!this.#present?.takesCalls()) {
-      // A stream that began with `fetch` after an outage would keep its connection for good.
-      if (performance.now() < this.#failedAtMs + this.#pauseMs && !(isStream && this.#hasWorked)) return undefined;
+      if (performance.now() < this.#failedAtMs + this.#pauseMs && !(attempt.isStream && this.#hasWorked)) return undefined;
       this.#present = new Socket((listener) => open(this.#url, listener), (hasWorked) => this.#note(hasWorked));
     }
     return this.#present.send(call, token, attempt);

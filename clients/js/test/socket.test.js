@@ -159,14 +159,48 @@ test("a watch returns to the socket after an outage", async (t) => {
   assert.deepEqual([(await values.next()).value, fetches], [1, []]);
 });
 
-test("a process waits for its calls, but not for its idle socket", async () => {
+test("a watch on a silent socket resumes on a new one", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  let first;
+  const { store, requests, sockets } = await proxy(t, (request, socket, number) => {
+    const onward = passSocket(node, request, socket);
+    if (number === 1) first = onward;
+    onward.pipe(socket);
+  });
+  const changes = store.watch("quiet");
+  t.after(() => changes.return());
+  await changes.next();
+  first.unpipe();
+  await connect(node.url).store("main").set("quiet", 1);
+  t.mock.timers.tick(27_000);
+  assert.deepEqual([(await changes.next()).value.value, requests, sockets.length], [1, [], 2]);
+});
+
+test("an aborted write is either unsent or in doubt, whenever the abort comes", async () => {
+  const store = connect(node.url, { token: () => "any" }).store("main");
+  await store.remove("late").catch(() => {});
+  for (let hops = 0; hops < 20; hops++) {
+    const stop = new AbortController();
+    const write = store.set(["late", `h${hops}`], 1, { signal: stop.signal });
+    for (let hop = 0; hop < hops; hop++) await null;
+    stop.abort();
+    const { name, kind } = await write.then(assert.fail, (error) => error);
+    if (name === "AbortError") assert.equal(await store.get(["late", `h${hops}`]), undefined);
+    else assert.equal(kind, "outcome_unknown");
+  }
+});
+
+test("a process waits for its calls, but neither for its idle socket nor for a held handshake", async (t) => {
+  const holding = await mockServer(t, (_, response) => response.end("5"), () => {});
   const program = `
-    const store = (await import("${new URL("../src/index.js", import.meta.url)}")).connect("${node.url}").store("main");
+    const { connect } = await import("${new URL("../src/index.js", import.meta.url)}");
+    const store = connect("${node.url}").store("main");
     for await (const _ of store.follow("a")) break;
-    store.set("a", 5).then(() => store.get("a")).then(console.log);`;
-  // An idle socket is closed after 45 s.
-  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { timeout: 40_000 });
-  assert.equal(stdout.trim(), "5");
+    store.set("a", 5).then(() => store.get("a")).then(console.log);
+    connect("${holding}").store("main").get("a").then(console.log);`;
+  // The client gives a handshake up after 30 s, and closes an idle socket after 45 s.
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { timeout: 28_000 });
+  assert.equal(stdout, "5\n5\n");
 });
 
 test("a program's own `fetch` gets each call", async (t) => {

@@ -6,8 +6,10 @@
  *
  * @typedef {object} Attempt
  * @property {boolean} isWrite
+ * @property {boolean} isStream If it began with `fetch`, it would keep its connection for good.
  * @property {number} timeoutMs
  * @property {AbortController} stop
+ * @property {boolean} isStopped
  * @property {((reason: unknown) => void) | undefined} onStop Is called with `stop.abort`. A listener of its signal would cost more than the call.
  * @property {boolean} mayHaveActed
  */
@@ -52,8 +54,13 @@ export type Reply = Pick<Response, "ok" | "status" | "body"> & {
  */
 export type Attempt = {
     isWrite: boolean;
+    /**
+     * If it began with `fetch`, it would keep its connection for good.
+     */
+    isStream: boolean;
     timeoutMs: number;
     stop: AbortController;
+    isStopped: boolean;
     /**
      * Is called with `stop.abort`. A listener of its signal would cost more than the call.
      */

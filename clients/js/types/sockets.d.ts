@@ -4,7 +4,7 @@ export class Sockets {
     /** @param {string} url */
     constructor(url: string);
     get isOpen(): boolean;
-    send(call: string, token: string, attempt: Attempt, isStream: boolean): Promise<Reply | undefined> | undefined;
+    send(call: string, token: string, attempt: Attempt): Promise<Reply | undefined> | undefined;
     #private;
 }
 import type { Attempt } from "./socket.js";

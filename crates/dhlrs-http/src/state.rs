@@ -37,8 +37,8 @@ const BODIES_MAX: usize = 512;
 const UPLOADS_MAX: usize = 4;
 /// The maximum number of requests that wait for locks, so that connections remain for the lock holders.
 pub(crate) const LOCK_WAITS_MAX: usize = 200;
-/// The maximum number of reads of all sockets that are in progress. Each can hold a temporary file. Further reads wait.
-const SOCKET_READS_MAX: usize = 1_024;
+/// The maximum number of reads of all sockets that are in progress. Each can hold a temporary file.
+pub(crate) const SOCKET_READS_MAX: usize = 1_024;
 
 #[derive(Debug)]
 pub(crate) struct Api {
@@ -60,7 +60,8 @@ pub(crate) struct Api {
     pub(crate) batched_writes: BatchedWrites,
     pub(crate) large_bodies: LargeBodies,
     pub(crate) lock_waits: Semaphore,
-    pub(crate) sockets: Arc<Semaphore>,
+    /// One permit for each socket, and for each stream with a connection of its own. The other connections remain for requests.
+    pub(crate) lasting_connections: Arc<Semaphore>,
     pub(crate) socket_reads: Arc<Semaphore>,
 }
 
@@ -76,7 +77,7 @@ impl Api {
         if let Callers::With(tokens) = &options.callers {
             tokens.warn_of_lacking_stores(&node);
         }
-        let sockets_max = options.streams_max.unwrap_or(STREAMS_MAX);
+        let streams_max = options.streams_max.unwrap_or(STREAMS_MAX);
         Self {
             users: options.jwt.clone().map(|jwt| Users::new(jwt, node.clone())),
             node,
@@ -95,7 +96,7 @@ impl Api {
             batched_writes: BatchedWrites::default(),
             large_bodies: LargeBodies::default(),
             lock_waits: Semaphore::new(LOCK_WAITS_MAX),
-            sockets: Arc::new(Semaphore::new(sockets_max.min(Semaphore::MAX_PERMITS))),
+            lasting_connections: Arc::new(Semaphore::new(streams_max.min(Semaphore::MAX_PERMITS))),
             socket_reads: Arc::new(Semaphore::new(SOCKET_READS_MAX)),
         }
     }

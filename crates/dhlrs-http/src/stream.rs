@@ -62,7 +62,7 @@ pub(crate) async fn open(
         .map(|id| id.to_str().unwrap_or_default());
     let begin = async {
         Ok::<_, Failure>((
-            reserve(&api.places, &api.options, request)?,
+            reserve(api, request)?,
             follow(api, target, parameters, last).await?,
         ))
     };

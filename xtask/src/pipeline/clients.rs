@@ -44,7 +44,10 @@ const INSPECTOR: Page = Page {
 };
 const HOOK: Page = Page {
     folder: "clients/tests/react",
-    short: &[("hook.test.js", "a bound input keeps its letters"), ("hook.test.js", "over sockets")],
+    short: &[
+        ("hook.test.js", "a bound input keeps its letters"),
+        ("hook.test.js", "over sockets"),
+    ],
 };
 const BOARD: Page = Page {
     folder: "clients/tests/board",

@@ -51,10 +51,15 @@ pub(super) fn open(
     } else {
         Some(principal.map_err(Failure::clone)?.clone())
     };
-    let permit = api.sockets.clone().try_acquire_owned().map_err(|_| {
-        let message = "limit reached: as many sockets are open as --streams-max allows";
-        Failure::refused(RefusalKind::Overloaded, message)
-    })?;
+    let permit = api
+        .lasting_connections
+        .clone()
+        .try_acquire_owned()
+        .map_err(|_| {
+            let message =
+                "limit reached: as many sockets and event streams are open as --streams-max allows";
+            Failure::refused(RefusalKind::Overloaded, message)
+        })?;
     let calls = Calls::new(api.clone(), fixed_principal);
     let slot = request.extensions.get::<ConnectionSlot>().cloned();
     // The task ends with its connection, or with the listener.

@@ -76,10 +76,7 @@ pub(crate) async fn open(
                 })
                 .boxed()
         });
-    Ok(of_events(
-        reserve(&api.places, &api.options, request)?,
-        stream::select_all(all),
-    ))
+    Ok(of_events(reserve(api, request)?, stream::select_all(all)))
 }
 
 async fn parse(

@@ -72,7 +72,7 @@ pub(crate) async fn execute(
         let _slot = poll
             .running
             .is_empty()
-            .then(|| reserve(&api.places, &api.options, request))
+            .then(|| reserve(api, request))
             .transpose()?;
         let fetch = |reply| WorkRequest::Poll(poll, reply);
         let answer = api.node.ask_for_worker((store, function), fetch).await?;

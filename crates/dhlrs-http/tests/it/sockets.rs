@@ -267,6 +267,18 @@ async fn slow_calls_delay_no_other_and_free_their_places_when_cancelled() {
     assert_eq!(socket.call("", &write).await.0, 503);
     socket.send("\n17".to_owned()).await;
     assert_eq!(socket.call("", &write).await.0, 200);
+
+    // The reads of all sockets have a limit too, beyond which a read is refused at once.
+    let absent = json!({"url": "/v2/stores/main/absent"});
+    let mut others = Vec::new();
+    for reads in [255, 255, 255, 4] {
+        assert_eq!(socket.call("", &absent).await.0, 404);
+        let mut other = Socket::open(&world).await;
+        other.send((1..=reads).map(slow).collect()).await;
+        assert_eq!(other.call("", &write).await.0, 200);
+        others.push(other);
+    }
+    assert_eq!(socket.call("", &absent).await.0, 503);
 }
 
 #[tokio::test]
@@ -308,12 +320,15 @@ async fn sockets_and_their_streams_are_limited_and_end_with_the_listener() {
     let world = World::with(trusting().streams_max(1)).await;
     let mut socket = Socket::open(&world).await;
     assert_eq!(handshake(&world, &["Host: localhost"]).await, 503);
-    socket.watch("", 1).await;
-    assert_eq!(socket.answer().await.1, 200);
     assert_eq!(world.follow("/v2/stores/main", &[]).await.head.status, 503);
+    for (id, status) in [(1, 200), (2, 503)] {
+        socket.watch("", id).await;
+        assert_eq!(socket.answer().await.1, status);
+    }
     socket.send("\n1".to_owned()).await;
     until_async("the stream ends", async || {
-        world.follow("/v2/stores/main", &[]).await.head.status == 200
+        socket.watch("", 3).await;
+        socket.answer().await.1 == 200
     })
     .await;
     drop(world);
@@ -334,4 +349,24 @@ async fn an_idle_socket_is_closed() {
     tokio::time::resume();
     let last = timeout(PATIENCE, socket.stream.next()).await.unwrap();
     assert!(matches!(last, Some(Ok(Message::Close(_)))), "{last:?}");
+}
+
+#[tokio::test]
+async fn the_pings_of_a_client_that_does_not_read_are_not_taken_for_ever() {
+    const PINGS_MAX: usize = 1_000_000;
+    let world = World::with(trusting()).await;
+    let mut socket = Socket::open(&world).await;
+    let mut sent = 0;
+    // The buffers of both directions hold a few megabytes.
+    while sent < PINGS_MAX {
+        let ping = socket.stream.feed(Message::Ping(vec![0; 125].into()));
+        if timeout(std::time::Duration::from_secs(1), ping)
+            .await
+            .is_err()
+        {
+            break;
+        }
+        sent += 1;
+    }
+    assert!(sent < PINGS_MAX);
 }

@@ -42,6 +42,7 @@ pub(super) async fn serve(
         calls,
         was_active: true,
         needs_flush: false,
+        owes_pong: false,
     };
     let mut periods = pin!(interval(SOCKET_IDLE_TIME));
     poll_fn(|context| -> Poll<Result<(), Error>> {
@@ -68,6 +69,8 @@ struct Connection<S> {
     /// Whether a message has been received or sent in this period.
     was_active: bool,
     needs_flush: bool,
+    /// No message is read until the pong is sent. Otherwise pongs would pile up for a client that does not read.
+    owes_pong: bool,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
@@ -80,11 +83,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             };
             let mut has_moved = false;
             if self.calls.takes_messages()
+                && !self.owes_pong
                 && let Poll::Ready(message) = self.socket.poll_next_unpin(context)
             {
                 match message.transpose()? {
                     Some(Message::Text(text)) => self.calls.receive(text),
-                    Some(Message::Ping(_) | Message::Pong(_)) => {}
+                    Some(Message::Ping(_)) => self.owes_pong = true,
+                    Some(Message::Pong(_)) => {}
                     _ => return Ok(Poll::Ready(())),
                 }
                 has_moved = true;
@@ -103,8 +108,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 budget.made_progress();
                 continue;
             }
-            if self.needs_flush && self.socket.poll_flush_unpin(context)?.is_ready() {
+            if (self.needs_flush || self.owes_pong)
+                && self.socket.poll_flush_unpin(context)?.is_ready()
+            {
                 self.needs_flush = false;
+                if std::mem::take(&mut self.owes_pong) {
+                    continue;
+                }
             }
             return Ok(Poll::Pending);
         }

@@ -9,6 +9,7 @@ use axum::response::IntoResponse;
 use dhlrs_bag::formats::append_document;
 use dhlrs_node::{LocalLookup, LocalTree};
 use dhlrs_path::{StoreAddress, StoreName};
+use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Principal;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
@@ -20,8 +21,9 @@ use crate::response::failure::Failure;
 use crate::server::call::{Call, look_up};
 use crate::server::routes::{Route, admit, dispatch, unknown};
 use crate::server::socket::outbox::{CallId, Outbox, headers_json};
-use crate::state::Api;
+use crate::state::stream_slots::OverSocket;
 use crate::state::users::Share;
+use crate::state::{Api, SOCKET_READS_MAX};
 
 /// The maximum size of a piece, and of a body within a line. Other answers wait for at most one piece.
 const PIECE_BYTES_MAX: usize = 16 << 10;
@@ -86,13 +88,22 @@ impl Caller {
         if let Some(users) = &api.users {
             users.charge(&mut request)?;
         }
+        if matches!(route, Route::Streams | Route::Work) {
+            request.extensions.insert(OverSocket);
+        }
+        // A client that does not read keeps its permits, so others must not wait for them.
+        let turn = call
+            .is_read()
+            .then(|| api.socket_reads.clone().try_acquire_owned())
+            .transpose()
+            .map_err(|_| {
+                let message =
+                    format!("limit reached: {SOCKET_READS_MAX} reads over sockets are in progress");
+                Failure::refused(RefusalKind::Overloaded, message)
+                    .hint("send the read as a request of its own")
+            })?;
         let (api, principal) = (api.clone(), self.principal.clone());
         Ok(async move {
-            let turn = if request.method == Method::GET {
-                api.socket_reads.clone().acquire_owned().await.ok()
-            } else {
-                None
-            };
             let response = dispatch(&api, route, &request, Ok(&principal), body).await;
             let (head, body) = response.into_response().into_parts();
             api.durations
