@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{NodeId, marks};
-use dhlrs_feed::{Cell, EventDot, OnConcurrentWrite};
+use dhlrs_feed::{Cell, EventDot, IdSet, OnConcurrentWrite};
 
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
@@ -152,16 +152,24 @@ impl Tree {
         if self.removes.is_empty() && self.overruled.is_empty() {
             return;
         }
-        let is_removed = |id: &NodeId| {
-            self.overruled.contains_key(id)
-                || self
-                    .nodes
-                    .get(id)
-                    .is_some_and(|node| self.has_whole_remove(node))
-        };
         // Live bag nodes count too: a later write can revive a record that has an overruled edit.
-        let around = ids.iter().flat_map(|id| self.way_up(*id));
-        for id in BTreeSet::from_iter(around.filter(is_removed)) {
+        let (mut removed, mut ancestors, mut slot) = (BTreeSet::new(), IdSet::default(), None);
+        for id in ids {
+            slot = self.nodes.slot_after(id, slot);
+            let mut next = Some((*id, slot.and_then(|slot| self.nodes.at(slot))));
+            while let Some((id, node)) = next {
+                if self.overruled.contains_key(&id)
+                    || node.is_some_and(|node| self.has_whole_remove(node))
+                {
+                    removed.insert(id);
+                }
+                let parent = node
+                    .and_then(Node::parent)
+                    .filter(|parent| ancestors.insert(*parent));
+                next = parent.map(|parent| (parent, self.nodes.get(&parent)));
+            }
+        }
+        for id in removed {
             let editors = self.nodes.get(&id).map(|record| {
                 let edits = Removal::of(self, causality, record).edits().into_iter();
                 let editors =

@@ -79,10 +79,11 @@ impl NodeMap {
     }
 
     /// Like `slot`, with a hint: `last` is the storage slot of the previously visited bag node. Siblings are usually
-    /// adjacent, so a pass over a branch avoids most index reads and their cache misses.
+    /// adjacent, so a pass over a branch in either direction avoids most index reads and their cache misses.
     pub(crate) fn slot_after(&self, id: &NodeId, last: Option<u32>) -> Option<u32> {
         let is_it = |slot: &u32| self.id_at(*slot) == Some(*id);
-        let next = || last.map(|last| last + 1).filter(is_it);
+        let next =
+            || last.and_then(|last| [last + 1, last.wrapping_sub(1)].into_iter().find(is_it));
         self.young
             .get(id)
             .or_else(next)
