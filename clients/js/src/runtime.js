@@ -1,20 +1,21 @@
 // What the client must know about the runtime and its `fetch`.
 
+const GLOBALS = Object(globalThis);
 const DISPATCHERS = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 
 export const isBrowser = () => "document" in globalThis || "importScripts" in globalThis;
 
 /** @type {(name: string) => any} Unlike an import, this needs nothing from a bundler. */
-export const builtIn = (name) => Object(globalThis).process?.getBuiltinModule?.(`node:${name}`);
+export const builtIn = (name) => GLOBALS.process?.getBuiltinModule?.(`node:${name}`);
 
 /** @type {{ fetch?: unknown, dispatchers: unknown[], kind?: "node" | "native" }} */
 let examined = { dispatchers: [] };
 
 /** The origin of `fetch`. `undefined`: the program has replaced it or its dispatcher, and expects to see each call there. */
 export function fetchKind() {
-  const isKnown = examined.fetch === fetch && DISPATCHERS.every((name, at) => Object(globalThis)[name] === examined.dispatchers[at]);
+  const isKnown = examined.fetch === fetch && GLOBALS[DISPATCHERS[0]] === examined.dispatchers[0] && GLOBALS[DISPATCHERS[1]] === examined.dispatchers[1];
   if (!isKnown) {
-    const dispatchers = DISPATCHERS.map((name) => Object(globalThis)[name]);
+    const dispatchers = DISPATCHERS.map((name) => GLOBALS[name]);
     const source = Function.prototype.toString.call(fetch);
     examined = { fetch, dispatchers };
     if (/^function fetch\(\) \{\s*\[native code\]/.test(source)) examined.kind = "native";
@@ -28,7 +29,7 @@ let direct;
 
 /** The options of `fetch` that keep a request from the proxy of the environment. Bun uses that by default, and Node on request. */
 export function withoutProxy() {
-  const ofEnvironment = DISPATCHERS.map((name) => Object(globalThis)[name]).find((it) => it?.constructor.name === "EnvHttpProxyAgent");
+  const ofEnvironment = DISPATCHERS.map((name) => GLOBALS[name]).find((it) => it?.constructor.name === "EnvHttpProxyAgent");
   if (!ofEnvironment) return { proxy: false };
   return { dispatcher: (direct ??= new ofEnvironment.constructor({ noProxy: "*" })) };
 }

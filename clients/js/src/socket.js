@@ -19,6 +19,8 @@ const PING_CHECKS_MAX = 6;
 /** A node closes an idle socket after 60 s, and so do many proxies. */
 const IDLE_MS_MAX = 45_000;
 
+const ANSWER = /^(\d+)\t(\d+)(?:\t([^\t]*)(?:\t(.*))?)?/s;
+
 /** @typedef {Pick<Response, "ok" | "status" | "body"> & { headers: Pick<Headers, "get">, wholeText?: string }} Reply */
 
 /**
@@ -201,7 +203,7 @@ export class Socket {
 
   /** @param {string} line */
   #takeLine(line) {
-    const [id, status, json, wholeText] = line.split("\t");
+    const [, id, status, json, wholeText] = ANSWER.exec(line) ?? [];
     if (id === "0") throw new SyntaxError(`the node has refused a message: ${wholeText}`);
     const call = this.#sent.get(Number(id));
     if (!call) return;

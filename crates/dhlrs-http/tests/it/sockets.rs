@@ -258,6 +258,9 @@ async fn slow_calls_delay_no_other_and_free_their_places_when_cancelled() {
     let node = node.start().await.unwrap();
     let router = dhlrs_http::router(&node, trusting());
     let world = World::of(node, router).await;
+    world
+        .ok("PUT /v2/stores/main", r#"{"lazy":{"x":null}}"#)
+        .await;
     let mut socket = Socket::open(&world).await;
     let slow = |id| format!("\n{id}\t{}", json!({"url": "/v2/stores/main/lazy.x"}));
     let write = json!({"method": "PUT", "url": "/v2/stores/main/a", "body": 1});
@@ -295,12 +298,10 @@ async fn a_short_answer_overtakes_a_long_one() {
     }
     let whole = world.ask("GET /v2/stores/main/long", "").await.body;
     let mut socket = Socket::open(&world).await;
-    assert_eq!(
-        socket
-            .call("", &json!({"url": "/v2/stores/main/long"}))
-            .await,
-        (200, Json::Null)
-    );
+    socket
+        .send(format!("\n1\t{}", json!({"url": "/v2/stores/main/long"})))
+        .await;
+    assert_eq!(socket.answer().await, (1, 200, Json::Null));
     assert_eq!(
         socket
             .call("", &json!({"url": "/v2/stores/main/absent"}))
