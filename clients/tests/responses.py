@@ -277,6 +277,7 @@ def watch(call: Caller, origin: str, store: str) -> None:
         *((bag + ending, "state", "change") for ending in ("", "?live", "?typed", "?items", "/*")),
         (f"{bag}?state=false", "begin", "change"),
         (f"{bag}?whole", "state", "state"),
+        (f"{bag}?whole&patch", "state", "change"),
         (f"{bag}/*?count", "state", "state"),
     ]:
         events = call.events(url)
@@ -285,6 +286,11 @@ def watch(call: Caller, origin: str, store: str) -> None:
         assert next(events) == later, url
         call("DELETE", f"{bag}/new")
         assert next(events) == later, url
+    call("PUT", f"{bag}/list", [{"n": 1}, {"n": 2}])
+    events = call.events(f"{bag}?whole&patch")
+    assert next(events) == "state"
+    call("POST", f"{bag}/list/%231?move&at=0")
+    assert next(events) == "change"
     events = call.events(f"{origin}/v2/streams", (f"{store}/absent?typed", "/wrong"))
     assert {next(events) for _ in range(3)} == {"open", "state", "end"}
 

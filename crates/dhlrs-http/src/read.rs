@@ -35,7 +35,7 @@ use crate::state::Api;
 /// The maximum number of rows in a response to `?children` or `?history`.
 const ROWS_MAX: usize = 1_000;
 /// The maximum bytes of a list that are buffered in memory until its end is known.
-const LIST_BYTES_MAX: usize = 64 << 10;
+pub(crate) const LIST_BYTES_MAX: usize = 64 << 10;
 
 /// The maximum size in bytes of a document that is written straight from the published tree.
 pub(crate) const LOCAL_BYTES_MAX: usize = 32 << 10;

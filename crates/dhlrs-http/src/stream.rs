@@ -5,6 +5,8 @@ mod fan_out;
 mod heartbeat;
 mod items;
 mod lists;
+mod outline;
+mod patches;
 mod query;
 mod subscription;
 mod translation;

@@ -21,8 +21,11 @@ pub(crate) struct Event {
     pub(crate) data: Data,
     /// Whether the event reports only resolved values, which carry the revision of the preceding change.
     pub(crate) is_of_resolver: bool,
-    /// The hash of a whole state, used to skip consecutive duplicates. `None`: the stream sends changes.
+    /// The hash of a whole state, used to skip consecutive duplicates. `None`: the event is no whole state.
     pub(crate) hash: Option<Arc<str>>,
+    /// With `?patch`, the newest revision of any list that the reader may have got whole. It can be later than `id`.
+    /// 0: the stream has no patches.
+    pub(crate) newest_read: u64,
 }
 
 impl Event {
@@ -34,11 +37,18 @@ impl Event {
             data,
             is_of_resolver: false,
             hash: None,
+            newest_read: 0,
         }
     }
 
     pub(crate) fn end(failure: &Failure) -> Self {
         Self::new("end", None, Data::Text(failure.to_json().into()))
+    }
+
+    /// Returns whether a reader that stops at `revision` has this event, and with it content of a later revision. Such
+    /// a reader and one without the event need different patches.
+    pub(crate) fn is_ahead_of(&self, revision: u64) -> bool {
+        self.id.is_some_and(|id| id.number <= revision) && revision < self.newest_read
     }
 
     pub(crate) const fn is_heartbeat(&self) -> bool {

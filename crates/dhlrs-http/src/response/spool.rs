@@ -101,6 +101,12 @@ impl Spool {
         }
     }
 
+    pub(crate) fn append(&mut self, other: Self) -> io::Result<()> {
+        other
+            .into_line()
+            .try_for_each(|piece| self.write_all(&piece?))
+    }
+
     /// Returns a hash of the line, in hex digits.
     pub(crate) fn hash(&mut self) -> io::Result<String> {
         let mut hasher = blake3::Hasher::new();

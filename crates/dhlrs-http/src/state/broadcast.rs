@@ -36,6 +36,8 @@ struct Queue {
     waiting_bytes: u64,
     /// The number of events that have been removed from `waiting`.
     dropped: u64,
+    /// The sequence number of the newest whole state, which replaces all earlier events. 0: there is none.
+    newest_state: u64,
     /// A stream that has reached this revision needs none of the dropped events.
     complete_from: Revision,
     receivers: usize,
@@ -58,7 +60,7 @@ pub(crate) struct Receiver {
 
 pub(crate) enum Next {
     Event(Option<Result<Event, Failure>>),
-    /// Events after this revision were dropped.
+    /// The broadcast cannot continue after this revision.
     Behind(Revision),
 }
 
@@ -99,6 +101,7 @@ impl Broadcasts {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             dropped: 0,
+            newest_state: 0,
             complete_from: last,
             receivers: 0,
         };
@@ -133,8 +136,8 @@ impl Receiver {
             let Some(index) = self.position.checked_sub(queue.dropped) else {
                 return Some(Next::Behind(self.last));
             };
-            let mut later = queue.waiting.iter().skip(index as usize + 1);
-            let is_newest = later.all(|(event, _)| event.is_heartbeat());
+            // Heartbeats are replaced too: their id would imply that the client has received a skipped state.
+            let is_replaced = self.position < queue.newest_state;
             let Some((event, untaken)) = queue.waiting.get_mut(index as usize) else {
                 if let Some(end) = &queue.end {
                     return Some(Next::Event(end.clone().err().map(Err)));
@@ -144,14 +147,15 @@ impl Receiver {
                 }
                 continue;
             };
+            if self.joined_at.is_some_and(|at| event.is_ahead_of(at)) {
+                return Some(Next::Behind(self.last));
+            }
             (*untaken, self.position) = (*untaken - 1, self.position + 1);
             // Two states of one revision can differ in resolved values, which their hashes reveal.
             let is_known = self.joined_at.is_some_and(|at| match &event.hash {
                 Some(_) => event.id.is_some_and(|id| at > id.number),
                 None => at >= first_containing(event),
             });
-            // Skip outdated heartbeats too: their id would imply that the client has received a skipped state.
-            let is_replaced = (event.hash.is_some() || event.is_heartbeat()) && !is_newest;
             let event = (!is_known && !is_replaced).then(|| event.clone());
             queue.trim();
             if let Some(event) = event {
@@ -201,6 +205,9 @@ impl Queue {
                 .poll_next_unpin(&mut Context::from_waker(&Waker::from(bell.clone())))
         ) {
             Some(Ok(event)) => {
+                if event.hash.is_some() {
+                    self.newest_state = self.dropped + self.waiting.len() as u64;
+                }
                 self.waiting_bytes += event.data.bytes();
                 self.waiting.push_back((event, self.receivers));
             }
@@ -230,7 +237,8 @@ impl Queue {
 /// Returns the first revision whose state is certain to include the event. A resolved value creates no revision of its
 /// own.
 fn first_containing(event: &Event) -> u64 {
-    event.id.map_or(0, |id| id.number) + u64::from(event.is_of_resolver)
+    let own = event.id.map_or(0, |id| id.number) + u64::from(event.is_of_resolver);
+    own.max(event.newest_read)
 }
 
 impl Wake for Bell {
@@ -279,5 +287,27 @@ mod tests {
             panic!("no event")
         };
         assert_eq!(event.hash.as_deref(), Some("resolved"));
+    }
+
+    #[tokio::test]
+    async fn a_stream_cannot_join_between_a_whole_list_and_the_revision_of_its_content() {
+        let at = |number| Revision {
+            incarnation: Incarnation(1),
+            number,
+        };
+        let events = [2, 3, 4].map(|number| Event {
+            newest_read: 4,
+            ..Event::new("change", at(number), Data::Text("[]".into()))
+        });
+        let broadcasts = Broadcasts::default();
+        let join = |events, number| broadcasts.join("list".to_owned(), events, at(number)).ok();
+        let mut first = join(stream::iter(events.map(Ok)).boxed(), 1).unwrap();
+        let mut early = join(stream::empty().boxed(), 1).unwrap();
+        first.next().await;
+        let mut between = join(stream::empty().boxed(), 2).unwrap();
+        assert!(matches!(between.next().await, Next::Behind(last) if last == at(2)));
+        drop(between);
+        assert!(matches!(early.next().await, Next::Event(Some(Ok(_)))));
+        assert!(join(stream::empty().boxed(), 2).is_none());
     }
 }

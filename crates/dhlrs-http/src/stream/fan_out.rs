@@ -86,7 +86,9 @@ impl Followed {
                 return Ok(None);
             };
             source = match (source, event.id) {
-                (Source::Alone(events), Some(id)) if !event.is_of_resolver => {
+                (Source::Alone(events), Some(id))
+                    if !event.is_of_resolver && !event.is_ahead_of(id.number) =>
+                {
                     self.share(events, id)
                 }
                 (source, _) => source,

@@ -17,7 +17,7 @@ use dhlrs_wire::{WatchedChange, WatchedChanges};
 pub(crate) struct Lists {
     top: Path<'static>,
     /// The revision at which the tree was read.
-    revision: u64,
+    pub(crate) revision: u64,
     /// The paths of the bags that are or may become list-like, and of attachments. A false positive only costs bytes.
     paths: BTreeSet<String>,
     /// The outermost list-like bags that have changed since they were sent.
@@ -112,6 +112,11 @@ impl Lists {
         false
     }
 
+    /// Tracks lists that the reader has, although they may have been removed before the tree was read.
+    pub(crate) fn track<'a>(&mut self, paths: impl Iterator<Item = &'a String>) {
+        self.paths.extend(paths.cloned());
+    }
+
     /// Stops tracking a bag whose removal has been sent to the client.
     pub(crate) fn forget(&mut self, path: &str) {
         self.paths.remove(path);
@@ -119,6 +124,6 @@ impl Lists {
 }
 
 /// Returns whether a child with this label can make its bag list-like.
-fn is_telling(label: &str) -> bool {
+pub(super) fn is_telling(label: &str) -> bool {
     label == "0" || label.starts_with(marks::KEY_LABEL)
 }

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use dhlrs_bag::ChangeKind;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_node::{Error, Follower, Watch, WatchEvent};
-use dhlrs_path::Pattern;
-use dhlrs_wire::{RefusalKind, Revision, RevisionFrom, Selection, View, WatchedChanges};
+use dhlrs_path::{Path, Pattern};
+use dhlrs_wire::{
+    RefusalKind, Revision, RevisionFrom, Selection, View, WatchedChange, WatchedChanges,
+};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep_until};
 
-use crate::read::{Form, Reader, document, search};
+use crate::read::{Document, Form, Reader, document, search};
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::event::{Data, Event, Events};
@@ -20,6 +22,7 @@ use crate::response::spool::Spool;
 use crate::state::Api;
 use crate::stream::heartbeat::{Heard, Heartbeat};
 use crate::stream::lists::Lists;
+use crate::stream::patches::{Patch, Patches};
 use crate::stream::translation::{Incomplete, Translation};
 use crate::stream::{items, query};
 
@@ -34,6 +37,8 @@ pub(crate) struct Subscription {
     target: Target,
     reader: Reader,
     manner: Manner,
+    /// `None`: the stream sends no patches.
+    patches: Option<Patches>,
     watch: Watch,
     heartbeat: Heartbeat,
     /// The revision of the last state. The watch may still deliver changes that this state already includes.
@@ -48,7 +53,7 @@ enum Manner {
         /// `None`: the lists are not read yet, or the stream does not watch a document.
         lists: Option<Lists>,
     },
-    /// Each event contains the whole state.
+    /// Each event contains the whole state, or a patch for it.
     States {
         /// The earliest time of the next read. After a read, the stream pauses for as long as the read took.
         rested: Instant,
@@ -79,6 +84,8 @@ impl Subscription {
         let reader = Reader::new(&target, parameters, View::Cached, search)?;
         let (manner, pattern) = Manner::of(&target, &reader, parameters)?;
         let is_whole = matches!(manner, Manner::States { .. });
+        let patches = wants_patches(&target, parameters)?
+            .then(|| Patches::new(api.clone(), store.clone(), is_whole));
         let watch = || {
             store
                 .watch(&pattern)
@@ -110,6 +117,7 @@ impl Subscription {
             target,
             reader,
             manner,
+            patches,
             watch,
             heartbeat: Heartbeat::new(store, before),
             state_at: None,
@@ -201,6 +209,7 @@ impl Subscription {
             .all(|change| change.kind == ChangeKind::Resolve);
         Ok(event.map(|event| Event {
             is_of_resolver,
+            newest_read: self.newest_read(),
             ..event
         }))
     }
@@ -209,11 +218,14 @@ impl Subscription {
         &mut self,
         changes: &WatchedChanges,
     ) -> Result<Result<Option<Data>, Incomplete>, Failure> {
+        if let Some(patches) = &mut self.patches {
+            patches.learn(changes);
+        }
         let Manner::Changes {
             translation, lists, ..
         } = &mut self.manner
         else {
-            return Ok(Err(Incomplete));
+            return Box::pin(self.patch_of_state(changes)).await;
         };
         if self.reader.shows_items {
             let entries = items::entries(&self.api, &self.target, changes);
@@ -230,12 +242,10 @@ impl Subscription {
             Some(lists) => lists,
             None => {
                 let store = self.target.handle(&self.api.node);
-                lists.insert(
-                    self.api
-                        .rereads
-                        .run(|| async { Ok(Lists::read(&store, top).await?) })
-                        .await?,
-                )
+                let read = || async { Ok(Lists::read(&store, top).await?) };
+                let lists = lists.insert(self.api.rereads.run(read).await?);
+                lists.track(self.patches.iter().flat_map(Patches::paths));
+                lists
             }
         };
         // A resumed stream can be far behind.
@@ -251,45 +261,72 @@ impl Subscription {
         };
         let mut out = Spool::new(&self.api.room);
         write!(out, "[{}", entries.join(","))?;
-        let reason = serde_json::json!(
-            changes
-                .changes
-                .first()
-                .and_then(|change| changes.reason(change))
-        );
         for (at, path) in changed.iter().enumerate() {
-            let target = Target {
-                selection: Selection::Path(path.parse()?),
-                ..self.target.clone()
-            };
-            let list = document(&self.api, &target, &self.reader).await?;
-            write!(
-                out,
-                r#"{}{{"path":{},"#,
-                if entries.len() + at == 0 { "" } else { "," },
-                text_to_json(path)
-            )?;
-            if list.is_there {
-                out.write_all(br#""value":"#)?;
-                list.json
-                    .into_line()
-                    .try_for_each(|piece| out.write_all(&piece?))?;
-            } else {
-                out.write_all(br#""removed":true"#)?;
-                // If the list was removed by a later revision, changes in the list may still follow, so keep tracking
-                // it.
-                if changes
-                    .changes
-                    .iter()
-                    .any(|change| change.kind == ChangeKind::Remove && change.path.as_str() == path)
-                {
-                    lists.forget(path);
-                }
+            if entries.len() + at > 0 {
+                out.write_all(b",")?;
             }
-            write!(out, r#","reason":{reason}}}"#)?;
+            let path: Path<'static> = path.parse()?;
+            if let Some(patches) = &mut self.patches
+                && let Some(patch) = Box::pin(patches.patch(&path, changes)).await?
+            {
+                write_entry(&mut out, &path, Content::Patch(patch), changes)?;
+                continue;
+            }
+            let list = if let Some(patches) = &mut self.patches {
+                Box::pin(patches.read(&path)).await?
+            } else {
+                let target = Target {
+                    selection: Selection::Path(path.clone()),
+                    ..self.target.clone()
+                };
+                document(&self.api, &target, &self.reader).await?
+            };
+            // If the list was removed by a later revision, changes in the list may still follow, so keep tracking it.
+            let removes =
+                |change: &WatchedChange| change.kind == ChangeKind::Remove && change.path == path;
+            if !list.is_there && changes.changes.iter().any(removes) {
+                lists.forget(path.as_str());
+            }
+            write_entry(&mut out, &path, Content::Whole(list), changes)?;
         }
         out.write_all(b"]")?;
         Ok(Ok(Some(Data::Spooled(out.into_line()))))
+    }
+
+    /// Returns the data of an event that patches the whole document.
+    async fn patch_of_state(
+        &mut self,
+        changes: &WatchedChanges,
+    ) -> Result<Result<Option<Data>, Incomplete>, Failure> {
+        let Some(patches) = &mut self.patches else {
+            return Ok(Err(Incomplete));
+        };
+        let top = self.target.path()?;
+        let patch = match patches.patch(top, changes).await? {
+            None => return Ok(Err(Incomplete)),
+            Some(patch) if patch.operations == 0 => return Ok(Ok(None)),
+            Some(patch) => patch,
+        };
+        let mut out = Spool::new(&self.api.room);
+        out.write_all(b"[")?;
+        write_entry(&mut out, top, Content::Patch(patch), changes)?;
+        out.write_all(b"]")?;
+        Ok(Ok(Some(Data::Spooled(out.into_line()))))
+    }
+
+    /// Returns [`Event::newest_read`].
+    fn newest_read(&self) -> u64 {
+        let Some(patches) = &self.patches else {
+            return 0;
+        };
+        // An earlier connection may have sent a list as late as the first read of a resumed stream.
+        let earlier = match &self.manner {
+            Manner::Changes {
+                lists: Some(lists), ..
+            } if self.state_at.is_none() => lists.revision,
+            _ => 0,
+        };
+        earlier.max(patches.last_read.map_or(0, |read| read.number))
     }
 
     /// Returns the current state. With `state=false`, returns the event `name` instead, and the stream continues after `at`.
@@ -311,7 +348,10 @@ impl Subscription {
             }
         }
         let began = Instant::now();
-        let mut state = Box::pin(document(&self.api, &self.target, &self.reader)).await?;
+        let mut state = match &mut self.patches {
+            Some(patches) => Box::pin(patches.read(self.target.path()?)).await?,
+            None => Box::pin(document(&self.api, &self.target, &self.reader)).await?,
+        };
         self.state_at = Some(state.revision);
         let mut hash = None;
         if let Manner::States { rested } = &mut self.manner {
@@ -338,7 +378,7 @@ impl Manner {
     ) -> Result<(Self, Pattern), Failure> {
         if reader.search.is_some() || parameters.flag("whole")? {
             if reader.search.is_none() {
-                parameters.only(&["whole", "typed", "live"])?;
+                parameters.only(&["whole", "typed", "live", "patch"])?;
             }
             let pattern = Pattern::subtree_of(&Follower::watched_for(&target.prefix()))?;
             return Ok((
@@ -348,7 +388,7 @@ impl Manner {
                 pattern,
             ));
         }
-        parameters.only(&["typed", "state", "live", "items"])?;
+        parameters.only(&["typed", "state", "live", "items", "patch"])?;
         let (pattern, is_branch, has_query) = match &target.selection {
             Selection::Path(path) => (Pattern::subtree_of(path)?, true, path.query().is_some()),
             Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),
@@ -373,6 +413,53 @@ impl Manner {
             pattern,
         ))
     }
+}
+
+/// Returns `false` also for a path that is always sent whole.
+fn wants_patches(target: &Target, parameters: &Parameters) -> Result<bool, Failure> {
+    if !parameters.flag("patch")? {
+        return Ok(false);
+    }
+    if parameters.flag("typed")?
+        || parameters.flag("items")?
+        || !parameters.flag_or("state", true)?
+    {
+        return Err(Failure::usage(
+            "`patch` cannot be combined with `typed`, `items` or `state=false`",
+        ));
+    }
+    let path = target.path()?;
+    Ok(path.labels_only() && path.query().is_none())
+}
+
+/// The new content of a list-like bag or a document.
+enum Content {
+    Whole(Document),
+    Patch(Patch),
+}
+
+fn write_entry(
+    out: &mut Spool,
+    path: &Path<'_>,
+    content: Content,
+    changes: &WatchedChanges,
+) -> std::io::Result<()> {
+    write!(out, r#"{{"path":{},"#, text_to_json(path.as_str()))?;
+    match content {
+        Content::Whole(document) if document.is_there => {
+            out.write_all(br#""value":"#)?;
+            out.append(document.json)?;
+        }
+        Content::Whole(_) => out.write_all(br#""removed":true"#)?,
+        Content::Patch(patch) => {
+            out.write_all(br#""patch":["#)?;
+            out.append(patch.json)?;
+            out.write_all(b"]")?;
+        }
+    }
+    let first = changes.changes.first();
+    let reason = serde_json::json!(first.and_then(|change| changes.reason(change)));
+    write!(out, r#","reason":{reason}}}"#)
 }
 
 fn revision_after(id: &str) -> Option<RevisionFrom> {

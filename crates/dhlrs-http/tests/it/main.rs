@@ -10,6 +10,7 @@ mod items;
 mod keys;
 mod limits;
 mod monitoring;
+mod patches;
 mod positions;
 mod requests;
 mod shortcuts;
