@@ -17,6 +17,8 @@ const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "m
 
 export class Endpoint {
   turns = new Turns();
+  /** Its events are whole reads, so a `DocumentStore` asks for no patches. */
+  isLocal = true;
   #tabs;
   #store;
   /** @type {Promise<unknown>} Ends when all sent writes have. */

@@ -6,7 +6,8 @@ import { durationOf, withQuery } from "./http.js";
 import { Claim, delayRelease } from "./lock.js";
 import { checkSlashes, checkedChange, refuseCallback, refuseQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
-import { isPattern, namesAttributes, optionOf, pathOf, pathOfSegments, segmentsOf } from "./paths.js";
+import { Lists, isSame, statesOf } from "./patches.js";
+import { isPattern, namesAttributes, optionOf, pathOf, pathOfSegments, scopeOf, segmentsOf } from "./paths.js";
 import { Caller } from "./present-user.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
@@ -86,7 +87,7 @@ export class DocumentStore {
 
   /**
    * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser, all?: Http[] }} nodes
-   * @param {Pick<Streams, "events">} streams
+   * @param {Pick<Streams, "events"> & { isLocal?: boolean }} streams A local source sends no patches.
    * @param {string} prefix The part of the URL that names another node, or an empty string.
    * @param {string} name Percent-encoded.
    * @param {Pick<WriteOrder, "inTurn" | "inSlot">} order
@@ -217,7 +218,7 @@ export class DocumentStore {
     return new Followed(async function* (signal) {
       let last;
       for await (const event of source.events(signal)) {
-        if (event.name === "state" && event.data !== last) yield source.value(event);
+        if (event.name === "state" && !isSame(event.data, last)) yield source.value(event);
         last = event.data;
       }
     }, signal, this.#nodes.user);
@@ -256,8 +257,13 @@ export class DocumentStore {
   /** @type {DocumentStore["watch"]} */
   async *#changes(path = "", { state = true, typed = false, items, ...options } = {}) {
     const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items };
-    for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
-      yield* (query.typed ? typedChangesOf : documentChangesOf)(name, this.#nodes.parse(data), pathOf(path), id);
+    const { labels, isExact } = scopeOf(path);
+    // A patch applies to a list of the state, which a watch with `after` does not get.
+    const patch = Boolean(state) && options.after === undefined && isExact && !query.typed && !items && !this.#streams.isLocal;
+    const lists = patch ? new Lists(labels.length) : undefined;
+    for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), { ...query, patch }), options)) {
+      const json = this.#nodes.parse(data);
+      yield* (query.typed ? typedChangesOf : documentChangesOf)(name, lists ? lists.take(name, json) : json, pathOf(path), id);
     }
   }
 
@@ -622,11 +628,13 @@ export class DocumentStore {
   #source(path, { onConnection, ...query }) {
     const pattern = pathOf(path);
     const isQuery = isPattern(path) || Object.keys(query).some((name) => name !== "files");
-    const options = isQuery ? optionsOf(query) : { whole: true };
+    const patch = !isQuery && !this.#streams.isLocal;
+    const options = isQuery ? optionsOf(query) : { whole: true, patch };
+    const events = (/** @type {AbortSignal | undefined} */ signal) => this.#streams.events(withQuery(this._url(path), options), { signal, onConnection });
     return {
       isQuery,
-      events: (signal) => this.#streams.events(withQuery(this._url(path), options), { signal, onConnection }),
-      value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, pattern) : decode(this.#nodes.parse(data))),
+      events: patch ? (signal) => statesOf(events, this.#nodes, signal) : events,
+      value: ({ id, data }) => (isQuery ? foundOf(this.#nodes.parse(data), id, pattern) : decode(patch ? data : this.#nodes.parse(data))),
       read: (signal) => (isQuery ? this.query(pattern, { ...query, signal }) : this.get(path, { signal })),
     };
   }

@@ -2,11 +2,12 @@
 
 import { formatDocument } from "./documents.js";
 import { edited } from "./edits.js";
+import { isSame } from "./patches.js";
 import { scopeOf } from "./paths.js";
 
 /** @import { OwnWrite, OwnWrites } from "./own-writes.js" */
+/** @import { State } from "./patches.js" */
 /** @import { Found } from "./queries.js" */
-/** @import { Event } from "./streams.js" */
 
 /** The wait for a state that contains an acknowledged write. After it, the view reads its value. */
 const ECHO_MS_MAX = 2_000;
@@ -16,8 +17,8 @@ const SHOWN_WRITES_MAX = 256;
 /**
  * @typedef {object} Source The states of a path or a query.
  * @property {boolean} isQuery
- * @property {(signal?: AbortSignal) => AsyncGenerator<Event, void>} events
- * @property {(state: Event) => any} value
+ * @property {(signal?: AbortSignal) => AsyncGenerator<State, void>} events
+ * @property {(state: State) => any} value
  * @property {(signal: AbortSignal) => Promise<any>} read Reads the value without the stream.
  */
 
@@ -33,7 +34,7 @@ export class View {
   #user;
   /** @type {Set<{ listener: () => void }>} */
   #listeners = new Set();
-  /** @type {{ value?: any, revision?: string, data?: string, error?: unknown }} */
+  /** @type {{ value?: any, revision?: string, data?: unknown, error?: unknown }} */
   #state = {};
   /** @type {Map<OwnWrite, string | undefined>} The writes on top of the state, with the revision of each acknowledged one. */
   #writes = new Map();
@@ -111,7 +112,7 @@ export class View {
     try {
       for await (const event of this.#source.events(streaming.signal)) {
         if (event.name !== "state") continue;
-        const value = event.data === this.#state.data ? this.#state.value : this.#source.value(event);
+        const value = isSame(event.data, this.#state.data) ? this.#state.value : this.#source.value(event);
         this.#state = { value, revision: event.id, data: event.data };
         this.#drop(this.#acknowledged().filter((write) => isAhead(this.#writes.get(write), event.id) !== true));
       }

@@ -38,7 +38,7 @@
 export class DocumentStore {
     /**
      * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & { user?: PresentUser, all?: Http[] }} nodes
-     * @param {Pick<Streams, "events">} streams
+     * @param {Pick<Streams, "events"> & { isLocal?: boolean }} streams A local source sends no patches.
      * @param {string} prefix The part of the URL that names another node, or an empty string.
      * @param {string} name Percent-encoded.
      * @param {Pick<WriteOrder, "inTurn" | "inSlot">} order
@@ -46,7 +46,9 @@ export class DocumentStore {
     constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "parse"> & {
         user?: PresentUser;
         all?: Http[];
-    }, streams: Pick<Streams, "events">, prefix: string, name: string, order: Pick<WriteOrder, "inTurn" | "inSlot">);
+    }, streams: Pick<Streams, "events"> & {
+        isLocal?: boolean;
+    }, prefix: string, name: string, order: Pick<WriteOrder, "inTurn" | "inSlot">);
     /**
      * The document at a path. `undefined`: it is missing.
      *

@@ -3,8 +3,8 @@
 /**
  * @typedef {object} Source The states of a path or a query.
  * @property {boolean} isQuery
- * @property {(signal?: AbortSignal) => AsyncGenerator<Event, void>} events
- * @property {(state: Event) => any} value
+ * @property {(signal?: AbortSignal) => AsyncGenerator<State, void>} events
+ * @property {(state: State) => any} value
  * @property {(signal: AbortSignal) => Promise<any>} read Reads the value without the stream.
  */
 /**
@@ -35,12 +35,12 @@ export class View<T = any> {
  */
 export type Source = {
     isQuery: boolean;
-    events: (signal?: AbortSignal) => AsyncGenerator<Event, void>;
-    value: (state: Event) => any;
+    events: (signal?: AbortSignal) => AsyncGenerator<State, void>;
+    value: (state: State) => any;
     /**
      * Reads the value without the stream.
      */
     read: (signal: AbortSignal) => Promise<any>;
 };
 import type { OwnWrites } from "./own-writes.js";
-import type { Event } from "./streams.js";
+import type { State } from "./patches.js";

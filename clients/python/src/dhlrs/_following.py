@@ -6,6 +6,7 @@ from typing import Any, cast
 
 from . import _documents, _paths, _reads, _values
 from ._local import PerLoop
+from ._patches import Document, Lists, is_same
 from ._paths import Address, Path
 from ._protocol import Request
 from ._records import Event, Item, Revision
@@ -15,21 +16,23 @@ from ._streams import Streams
 async def follow(
     streams: PerLoop[Streams], store: Address, path: Path, query: dict[str, Any]
 ) -> AsyncGenerator[Any]:
-    options = "whole"
-    last = None
+    options = "whole&patch"
+    last = object()
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
         request = cast(Request, next(_reads.query(store, _paths.text_of(path), **query)))
         options = request.target().partition("?")[2]
-    async with contextlib.aclosing(streams.get().events(f"{store.url(path)}?{options}")) as events:
+    url = f"{store.url(path)}?{options}"
+    async with contextlib.aclosing(streams.get().events(url, Document().state_after)) as events:
         async for event in events:
-            if event.data == last:
+            data = event.data if is_query else event.json()
+            if is_same(data, last):
                 continue
-            last = event.data
+            last = data
             if is_query:
                 revision = Revision.parse(event.id)
                 yield _reads.found_of(_paths.text_of(path), event.json(), revision)
             else:
-                yield _documents.decode(event.json())
+                yield _documents.decode(data)
 
 
 async def watch(
@@ -38,10 +41,16 @@ async def watch(
     is_pattern = _paths.is_pattern(path)
     decode = _values.decode if is_pattern else _documents.decode
     url = store.url(path) + ("?items" if items else "")
+    lists = None
+    if not items and _paths.has_only_labels(text := _paths.text_of(path)):
+        url += "?patch"
+        lists = Lists(len(_paths.fixed_labels(text)))
     async with contextlib.aclosing(streams.get().events(url)) as events:
         async for event in events:
             json, revision = event.json(), Revision.parse(event.id)
             if event.event == "state":
+                if lists:
+                    lists.take_state(json)
                 state: Any
                 if items:
                     state = [
@@ -58,7 +67,7 @@ async def watch(
                 yield Event(
                     "remove" if "removed" in entry else "set",
                     entry["path"],
-                    decode(entry.get("value")),
+                    decode(lists.take_change(entry) if lists else entry.get("value")),
                     entry["reason"],
                     revision,
                     entry.get("label"),

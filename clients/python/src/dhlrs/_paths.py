@@ -57,6 +57,10 @@ def names_attributes(path: Path) -> bool:
     return "?" in _unescaped(path)
 
 
+def has_only_labels(path: str) -> bool:
+    return not re.search(r"[#*~?/]", _unescaped(path))
+
+
 def has_stray_slash(path: str) -> bool:
     return "/" in _UPWARDS.sub("", _unescaped(path))
 

@@ -6,7 +6,7 @@ import logging
 import random
 import time
 from collections import deque
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
@@ -33,10 +33,13 @@ _SWITCHES_MAX = 8
 
 _log = logging.getLogger("dhlrs")
 
+type Conversion = Callable[[ServerSentEvent], ServerSentEvent]
+
 
 class _Subscription:
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, convert: Conversion | None = None) -> None:
         self.url = url
+        self.convert = convert
         self.after: str | None = None
         self.waiting: deque[ServerSentEvent | Exception | None] = deque()
         """`None`: the connection is closed."""
@@ -63,9 +66,14 @@ class Streams:
         self._is_stale = asyncio.Event()
         self._is_closed = False
 
-    async def events(self, url: str) -> AsyncGenerator[ServerSentEvent]:
-        """The states and changes of one URL. A state replaces the events that still wait."""
-        subscription = _Subscription(url)
+    async def events(
+        self, url: str, convert: Conversion | None = None
+    ) -> AsyncGenerator[ServerSentEvent]:
+        """The states and changes of one URL. A state replaces the events that still wait.
+
+        `convert` gets each event when it arrives, and may turn a change into a state.
+        """
+        subscription = _Subscription(url, convert)
         owner = process()
         switches = 0
         try:
@@ -224,8 +232,11 @@ class Streams:
             error = _protocol.error_of(event.json(), None)
             self._put(subscription, _protocol.with_path_hint(error, subscription.url))
         else:
-            if name == "state":
+            event = ServerSentEvent(name, event.data, event.id)
+            if subscription.convert:
+                event = subscription.convert(event)
+            if event.event == "state":
                 subscription.waiting.clear()
             subscription.after = event.id
-            self._put(subscription, ServerSentEvent(name, event.data, event.id))
+            self._put(subscription, event)
         return name != "away"
