@@ -13,7 +13,7 @@ impl Reducer {
         self.head.tree.nodes.len() as u64 + self.tail.values().map(Branch::len).sum::<u64>()
     }
 
-    /// Returns a copy with the events, their validation results, the checkpoints and the causal history, but without
+    /// Returns a copy with the events, their validation results and the checkpoints, but without
     /// the current tree. Costs one pointer per block of events and per page of the compacted snapshot.
     #[must_use]
     pub fn snapshot_of_history(&self) -> Self {
@@ -26,6 +26,14 @@ impl Reducer {
         copy.head.feeds = self.head.feeds.clone();
         copy.head.tree.moves = self.head.tree.moves.clone();
         copy.merged.policies = self.policies().clone();
+        copy
+    }
+
+    /// Like [`Reducer::snapshot_of_history`], and with the causal history, which [`Reducer::branch_at`] needs.
+    #[must_use]
+    pub fn snapshot_of_past(&self) -> Self {
+        let mut copy = self.snapshot_of_history();
+        copy.head.causality = self.head.causality.clone();
         copy
     }
 

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_bag::{Bag, Label, Snapshot, Text};
-use dhlrs_feed::{EventId, FeedId, Payload};
+use dhlrs_feed::{EventId, FeedId, HomePath, Payload};
 
 use crate::log::block::StoredEvent;
+use crate::log::branch_filter::BranchFilter;
 use crate::{Logged, Reducer};
 
 /// The minimum number of events between two saved states.
@@ -97,14 +98,15 @@ impl<R: KindReducer> TotalOrder<R> {
             self.begin_at(None);
         }
         let mut earliest: Option<Logged> = None;
+        let all = BranchFilter::of(&HomePath::root());
         for (feed, end) in reducer.frontier() {
             let read = self.read.get(&feed).map_or(0, |(seq, ..)| *seq);
             // Reading copies of the events unpacks only one block at a time. Unpacking all blocks would use as much
             // memory as the tree.
             let branch = reducer.tail.get(&feed).filter(|_| read < end.seq);
-            let events = branch
-                .into_iter()
-                .flat_map(|branch| branch.copies_backwards(None::<fn(&[StoredEvent]) -> bool>));
+            let events = branch.into_iter().flat_map(|branch| {
+                branch.copies_backwards(None::<fn(&[StoredEvent]) -> bool>, &all)
+            });
             for (event, _) in events.take_while(|(event, _)| event.dot.seq > read) {
                 if let Payload::Other { kind, bytes } = &event.payload
                     && reducer.is_void(&event.dot) == Some(false)

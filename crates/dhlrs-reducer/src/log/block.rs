@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use dhlrs_feed::{Event, EventId, PackedEvents, PackedRun};
 
 use crate::CheckpointError;
+use crate::log::branch_filter::BlockSummary;
 use crate::log::packed::Packed;
 
 /// The usual number of events in a block. Blocks end at multiples of this number. The exception is a batch that is
@@ -44,6 +45,8 @@ pub(crate) struct Block {
     packed: OnceLock<Packed>,
     /// The event batch to reuse as `packed`. `None`: packing has to encode the events.
     run: Option<PackedRun>,
+    /// Unset until a read of the history needs it.
+    summary: OnceLock<BlockSummary>,
 }
 
 impl Block {
@@ -54,6 +57,7 @@ impl Block {
             events: OnceLock::from(events),
             packed: OnceLock::new(),
             run,
+            summary: OnceLock::new(),
         }
     }
 
@@ -65,6 +69,7 @@ impl Block {
             events: OnceLock::new(),
             packed: OnceLock::from(packed),
             run: None,
+            summary: OnceLock::new(),
         }
     }
 
@@ -111,6 +116,12 @@ impl Block {
             .cloned()
             .or_else(unpack)
             .unwrap_or_default()
+    }
+
+    /// Returns the summary. The first call computes it from a copy of the events.
+    pub(crate) fn summary(&self) -> &BlockSummary {
+        self.summary
+            .get_or_init(|| BlockSummary::of(&self.copy_events()))
     }
 
     pub(crate) fn into_events(self) -> Vec<StoredEvent> {

@@ -8,6 +8,7 @@ use dhlrs_identity::PublicKey;
 
 use crate::Reducer;
 use crate::log::block::StoredEvent;
+use crate::log::branch_filter::BranchFilter;
 use crate::log::delivery::{Delivery, Parked};
 use crate::log::rank::Rank;
 use crate::tree::Tree;
@@ -170,14 +171,14 @@ impl Reducer {
     }
 
     /// Like [`Reducer::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
-    /// and finds `before` in O(log events). An event counts as older if its first part is.
+    /// skips the blocks of other branches, and finds `before` in O(log events). An event counts as older if its first part is.
     #[doc(hidden)]
     pub fn copied_log_of<'a>(
         &'a self,
         node: &'a HomePath,
         before: Option<Logged>,
     ) -> impl Iterator<Item = Event> {
-        let events = self.copied_log(before);
+        let events = self.copied_log(before, &BranchFilter::of(node));
         events.filter(|event| concerns(&self.head.tree, &event.payload, node))
     }
 
@@ -189,12 +190,18 @@ impl Reducer {
         before: Option<Logged>,
     ) -> impl Iterator<Item = Event> {
         let tree = &self.head.tree;
-        self.copied_log(before).filter(move |event| {
+        let events = self.copied_log(before, &BranchFilter::of(node));
+        events.filter(move |event| {
             concerns(tree, &event.payload, node) || removes_ancestor(tree, &event.payload, node)
         })
     }
 
-    fn copied_log(&self, before: Option<Logged>) -> impl Iterator<Item = Event> {
+    /// Returns at least the valid events before `before` that the filter selects, the newest first.
+    pub(crate) fn copied_log<'a>(
+        &'a self,
+        before: Option<Logged>,
+        filter: &BranchFilter,
+    ) -> impl Iterator<Item = Event> + use<'a> {
         let counts = |event: &Event| self.is_void(&event.dot) == Some(false);
         let is_older = move |event: &Event| {
             before
@@ -208,7 +215,7 @@ impl Reducer {
         let mut feeds = BTreeMap::new();
         for branch in self.tail.values() {
             let events = branch
-                .copies_backwards(before.map(|_| too_new))
+                .copies_backwards(before.map(|_| too_new), filter)
                 .map(|(event, _)| event);
             let mut events = Box::new(events.filter(move |event| counts(event) && is_older(event)));
             feeds.extend(

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::{Label, NodeId};
 use dhlrs_clock::Stamp;
-use dhlrs_feed::{HomePath, HomeStep, Payload, TreeOp};
+use dhlrs_feed::{Event, HomePath, Payload, TreeOp};
 use dhlrs_path::DEPTH_MAX;
 
 use crate::Reducer;
-use crate::tree::node::Node;
+use crate::log::branch_filter::BranchFilter;
+use crate::tree::node::first_label;
 
 /// The parents and labels that Moves and Renames have given to bag nodes.
 #[doc(hidden)]
@@ -22,11 +23,30 @@ pub struct PastPaths {
 type Timeline<T> = BTreeMap<(NodeId, Stamp), Option<T>>;
 
 impl PastPaths {
-    /// Collects the Moves and Renames of a reducer, which may lack its current tree. `O(compacted bag nodes + events)`.
+    /// Collects the Moves and Renames of a reducer, which may lack its current tree. `O(events)`.
     #[must_use]
     pub fn of(reducer: &Reducer) -> Self {
+        Self::from_events(reducer, reducer.copied_log_of(&HomePath::root(), None))
+    }
+
+    /// Like [`PastPaths::of`], only for the bag nodes of the events in the history of `node`.
+    #[must_use]
+    pub fn around(reducer: &Reducer, node: &HomePath) -> Self {
+        let relocates = |event: &Event| {
+            matches!(
+                event.payload,
+                Payload::Tree(TreeOp::Move { .. } | TreeOp::Rename { .. })
+            )
+        };
+        match reducer.connected_events(BranchFilter::of(node), relocates) {
+            Some(events) => Self::from_events(reducer, events.into_iter()),
+            None => Self::of(reducer),
+        }
+    }
+
+    fn from_events(reducer: &Reducer, newest_first: impl Iterator<Item = Event>) -> Self {
         let (mut paths, base) = (Self::default(), &reducer.base.tree.nodes);
-        for node in base.nodes() {
+        for node in base.pages.unusual() {
             let id = node.home.id();
             if let Some(edge) = &node.rare().edge {
                 let parent = base.peek(&edge.parent).map(|bag| bag.home.clone());
@@ -40,7 +60,7 @@ impl PastPaths {
             }
         }
         // The newest event comes first, so of two with one timestamp, the winner is kept.
-        for event in reducer.copied_log_of(&HomePath::root(), None) {
+        for event in newest_first {
             match &event.payload {
                 Payload::Tree(TreeOp::Move { node, parent, .. }) if reducer.has_effect(&event) => {
                     let entry = paths.parents.entry((node.id(), event.stamp));
@@ -61,12 +81,11 @@ impl PastPaths {
     #[must_use]
     pub fn labels_at<'a>(&'a self, mut node: &'a HomePath, stamp: Stamp) -> Option<Vec<Label>> {
         let mut labels = Vec::new();
-        while let Some((first_parent, step)) = node.home() {
+        while let Some((first_parent, _)) = node.home() {
             let upto = (node.id(), Stamp::ZERO)..=(node.id(), stamp);
-            labels.push(match (self.labels.range(upto.clone()).next_back(), step) {
-                (Some((_, label)), _) => label.clone()?,
-                (None, HomeStep::Labelled { label, .. }) => label.clone(),
-                (None, HomeStep::Anonymous(_)) => Node::new(node.clone()).label()?,
+            labels.push(match self.labels.range(upto.clone()).next_back() {
+                Some((_, label)) => label.clone()?,
+                None => first_label(node)?,
             });
             node = match self.parents.range(upto).next_back() {
                 Some((_, parent)) => parent.as_ref()?,

@@ -109,6 +109,14 @@ impl Recents {
             .count()
     }
 
+    /// Whether a page has an invalid event. It may be one that was dropped.
+    pub(crate) fn may_have_void(&self) -> bool {
+        self.pages.iter().any(|page| match &page.recents {
+            Listed::Plain(_) => page.are_void().any(|is_void| is_void),
+            Listed::Packed { are_void, .. } => are_void.contains(&true),
+        })
+    }
+
     /// Returns the timestamp of the first valid event, up to `last`, whose author had applied the control record
     /// `control`.
     pub(crate) fn first_with_control(&self, control: u64, last: u64) -> Option<Stamp> {

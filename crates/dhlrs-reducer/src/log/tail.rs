@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 use std::ops::Range;
 
+use dhlrs_clock::Stamp;
 use dhlrs_feed::{FeedId, PackedRun, Payload, TreeOp};
 use triomphe::Arc;
 
 use crate::CheckpointError;
 use crate::log::block::{BLOCK, Block, StoredEvent, find_block, pack};
+use crate::log::branch_filter::BranchFilter;
 use crate::log::packed::Packed;
 
 /// Stored events, keyed by feed.
@@ -210,26 +212,38 @@ impl Branch {
         (self.first..end).filter_map(|seq| Some((seq, self.get(seq)?)))
     }
 
-    /// Returns copies of the events before the first gap, newest first. Unpacks one block at a time. If `too_new` is
-    /// true for a block, that block and all later blocks may be skipped.
-    pub(crate) fn copies_backwards<F: Fn(&[StoredEvent]) -> bool>(
-        &self,
+    /// Returns copies of the events before the first gap, newest first. Unpacks one block at a time, and skips the blocks
+    /// in which the filter selects nothing. If `too_new` is true for a block, that block and all later blocks may be skipped.
+    pub(crate) fn copies_backwards<'a, F: Fn(&[StoredEvent]) -> bool>(
+        &'a self,
         too_new: Option<F>,
-    ) -> impl Iterator<Item = StoredEvent> + use<'_, F> {
+        filter: &BranchFilter,
+    ) -> impl Iterator<Item = StoredEvent> + use<'a, F> {
+        let mut blocks = Vec::from_iter(self.blocks.iter().filter(|own| filter.may_select(own)));
         // `too_new` need not hold for all later blocks, which `partition_point` would require.
-        let (mut low, mut end) = (0, self.blocks.len());
+        let (mut low, mut end) = (0, blocks.len());
         while let Some(too_new) = too_new.as_ref().filter(|_| low < end) {
             let middle = low.midpoint(end);
-            match too_new(&self.blocks[middle].copy_events()) {
+            match too_new(&blocks[middle].copy_events()) {
                 true => end = middle,
                 false => low = middle + 1,
             }
         }
-        let blocks = self.blocks[..end]
-            .iter()
-            .flat_map(|block| block.copy_events());
+        blocks.truncate(end);
+        let blocks = blocks.into_iter().flat_map(|block| block.copy_events());
         let all = blocks.chain(self.open.iter().cloned()).rev();
         all.take_while(|(event, _)| event.dot.seq >= self.first)
+    }
+
+    /// Returns copies of the stored events in order. Skips leading blocks that hold only whole transactions up to `stamp`.
+    pub(crate) fn copies_around(&self, stamp: Stamp) -> impl Iterator<Item = StoredEvent> {
+        let summaries = self.blocks.iter().map(|block| block.summary());
+        let earlier = summaries.take_while(|summary| summary.greatest <= stamp);
+        let ends = (1..).zip(earlier).filter(|(_, own)| own.ends_transaction);
+        let blocks = self.blocks.iter().skip(ends.last().map_or(0, |(at, _)| at));
+        let loose = self.open.iter().chain(self.strays.values()).cloned();
+        let all = blocks.flat_map(|block| block.copy_events()).chain(loose);
+        all.filter(|(event, _)| event.dot.seq >= self.first)
     }
 
     /// Replaces the packed blocks that are shared with clones by private copies.

@@ -256,13 +256,7 @@ impl Node {
         if let Some(renamed) = &self.rare().renamed {
             return Some(renamed.1.clone());
         }
-        match self.home.home()?.1 {
-            HomeStep::Labelled { label, .. } => Some(label.clone()),
-            // The bag node was created without a label, so its random bytes serve as the label.
-            HomeStep::Anonymous(random) => {
-                Label::new(&format!("{:032x}", u128::from_be_bytes(*random))).ok()
-            }
-        }
+        first_label(&self.home)
     }
 
     /// Whether the bag node still has its original parent and label, and was the first node created under that label.
@@ -343,5 +337,16 @@ impl<'de> Deserialize<'de> for Node {
             cells,
             ..blank
         })
+    }
+}
+
+/// Returns the label with which a bag node was created. Returns `None` for the tree's root.
+pub(crate) fn first_label(home: &HomePath) -> Option<Label> {
+    match home.home()?.1 {
+        HomeStep::Labelled { label, .. } => Some(label.clone()),
+        // The bag node was created without a label, so its random bytes serve as the label.
+        HomeStep::Anonymous(random) => {
+            Label::new(&format!("{:032x}", u128::from_be_bytes(*random))).ok()
+        }
     }
 }

@@ -14,6 +14,7 @@ mod naive;
 mod naming;
 mod new_bags;
 mod past;
+mod past_branches;
 #[cfg(feature = "_planted-faults")]
 mod planted_faults;
 mod policies;

@@ -29,7 +29,9 @@ fn each_field_has_its_rows_at_every_replica() {
             told(&rows[3..]),
             ["set r.f0 0", "create r.f0 ", "create r "]
         );
-        assert_eq!(shown_at(node, "r.f1", rows[1].stamp).as_deref(), Some("1"));
+        for row in &rows[1..] {
+            assert_eq!(shown_at(node, "r.f1", row.stamp).as_deref(), Some("1"));
+        }
         assert!(all(node, "r.f2").is_empty());
     }
 }

@@ -93,9 +93,9 @@ fn attributes_of(reducer: &Reducer, id: NodeId) -> BTreeMap<Name, Value> {
 /// A bag node of a bag, or the root.
 #[derive(PartialEq, Debug)]
 pub(crate) struct Held {
-    depth: usize,
-    id: NodeId,
-    label: String,
+    pub(crate) depth: usize,
+    pub(crate) id: NodeId,
+    pub(crate) label: String,
     value: Option<Value>,
     attributes: Vec<(Name, Value)>,
 }

@@ -125,7 +125,7 @@ impl Periods {
             }
             found.floor().map_or(Stamp::ZERO, |floor| floor.stamp)
         };
-        let paths = scope.map(|_| PastPaths::of(&self.present));
+        let paths = scope.map(|_| PastPaths::around(&self.present, node));
         let since = collect(&self.present, &paths.unwrap_or_default(), None);
         let upto = before.map_or(Stamp::from_bits(u64::MAX), |before| before.stamp);
         self.walk(since, Some(upto), &mut |reducer, paths, among| {

@@ -107,10 +107,22 @@ impl Replicated {
 
     /// Reads the tree after the events up to this timestamp.
     fn past(&self, state: &State, caller: Caller, stamp: Stamp, read: Read) -> LongRead {
-        let reducer = self.replica.reducer.snapshot_of_history();
+        let reducer = self.replica.reducer.snapshot_of_past();
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
         let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
+        let labels = branch_labels(&caller, &read).filter(|_| kept.is_none());
+        let node = present.node(&path_of(&read).without_query());
+        let followed = node.filter(|_| !caller.is_scoped());
+        let followed = followed.and_then(|node| self.replica.home(node.id()));
         LongRead::new(move || {
+            let branch = labels.and_then(|labels| {
+                let end = reducer.end_of_transaction(stamp);
+                reducer.branch_at(end, &labels, followed.as_ref(), revision.number)
+            });
+            if let Some(bag) = branch {
+                let trees = (&*present, bag.snapshot());
+                return past_pages(&caller, read, trees, revision).map(Computed::Pages);
+            }
             let (replayed, why) = match kept {
                 Some(kept) => (
                     kept.history_upto(stamp, &reducer)?,
@@ -118,8 +130,10 @@ impl Replicated {
                 ),
                 None => (None, "it was compacted, and this replica keeps no history"),
             };
-            let reducer = replayed.unwrap_or(reducer).detached();
-            let Some(past) = reducer.at(end_of_transaction(&reducer, stamp)) else {
+            let reducer = replayed.unwrap_or(reducer);
+            let end = reducer.end_of_transaction(stamp);
+            let reducer = reducer.detached();
+            let Some(past) = reducer.at(end) else {
                 let message = format!("the tree at {stamp} is no longer kept: {why}");
                 return Err(Refusal::new(
                     RefusalKind::Compacted { oldest: revision },
@@ -234,22 +248,13 @@ fn first_label(path: &Path<'_>) -> Option<Label> {
     Label::new(first.label()?).ok()
 }
 
-/// Returns the last timestamp of the transaction that contains `stamp`. A historical tree includes only complete
-/// transactions.
-fn end_of_transaction(reducer: &Reducer, stamp: Stamp) -> Stamp {
-    let mut end = stamp;
-    for feed in reducer.frontier().keys() {
-        let mut last = 0;
-        for stored in reducer.events_of(feed, 0) {
-            let event = stored.event;
-            if event.stamp <= stamp {
-                last = event.dot.seq + u64::from(event.following);
-            } else if event.dot.seq <= last {
-                end = end.max(event.stamp);
-            } else {
-                break;
-            }
-        }
-    }
-    end
+/// Returns the labels of a read whose answer needs only one branch of an earlier tree. `None`: it may need more.
+fn branch_labels(caller: &Caller, read: &Read) -> Option<Vec<Label>> {
+    let Selection::Path(path) = &read.selection else {
+        return None;
+    };
+    let path = path.without_query();
+    let is_plain = path.labels_only() && caller.scopes.iter().all(|scope| path.starts_with(scope));
+    let labels = path.steps().map(|step| Label::new(step.label()?).ok());
+    labels.collect::<Option<_>>().filter(|_| is_plain)
 }
