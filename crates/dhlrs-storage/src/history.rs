@@ -175,9 +175,21 @@ impl<V: Vfs> LogHistory<V> {
         &self,
         from: LogPosition,
         until: LogPosition,
+        take: impl FnMut(Recovered<'_>) -> Result<bool, E>,
+    ) -> Result<LogPosition, E> {
+        self.read_on(from, until, &mut None, take)
+    }
+
+    /// Like [`read`](Self::read), but begins after `last`, unless that is `None`. Sets `last` to the number and the end
+    /// offset of each batch for which `take` returns `true`.
+    pub fn read_on<E: From<StorageError>>(
+        &self,
+        from: LogPosition,
+        until: LogPosition,
+        last: &mut Option<(u64, u64)>,
         mut take: impl FnMut(Recovered<'_>) -> Result<bool, E>,
     ) -> Result<LogPosition, E> {
-        if from != LogPosition::START {
+        if from != LogPosition::START && last.is_none() {
             let mut checkpoint = self.checkpoint(from.0)?;
             while checkpoint.advance()? {
                 if !take(Recovered::Chunk(checkpoint.chunk()))? {
@@ -185,7 +197,8 @@ impl<V: Vfs> LogHistory<V> {
                 }
             }
         }
-        let (segments, mut position) = (self.segments()?, from);
+        let segments = self.segments()?;
+        let mut position = last.map_or(from, |(batch, _)| LogPosition(batch));
         let ends = segments
             .iter()
             .skip(1)
@@ -209,6 +222,9 @@ impl<V: Vfs> LogHistory<V> {
                 }
             }
             let mut reader = self.segment_reader(segment)?;
+            if let Some((batch, offset)) = last.filter(|(batch, _)| segment.first <= *batch) {
+                reader.seek(offset, batch + 1);
+            }
             while reader.expected() <= end
                 && let Found::Frame(header) = reader.next()?
             {
@@ -220,6 +236,7 @@ impl<V: Vfs> LogHistory<V> {
                     })? {
                         return Ok(position);
                     }
+                    *last = Some((header.number, reader.offset()));
                 }
             }
         }

@@ -68,6 +68,12 @@ impl<V: Vfs> SegmentReader<V> {
         self.offset
     }
 
+    /// Continues at an offset at which an earlier reader has expected the batch with this number.
+    pub(crate) const fn seek(&mut self, offset: u64, expected: u64) {
+        self.offset = offset;
+        self.expected = expected;
+    }
+
     /// Returns the number that the next batch must have.
     pub(crate) fn expected(&self) -> u64 {
         self.expected

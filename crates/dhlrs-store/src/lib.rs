@@ -111,7 +111,7 @@ pub use migrate::{old_sessions, records_with_writers};
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
 pub use port::kept_log::start::LogStart;
-pub use port::kept_log::{LogPiece, LogSource};
+pub use port::kept_log::{LogBookmark, LogPiece, LogSource};
 pub use port::memory::{Footprint, MemoryPressure, MemoryState};
 pub use port::provenance::Upstream;
 pub use port::replay::ReplayCache;

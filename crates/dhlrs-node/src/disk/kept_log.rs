@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_storage::{KeptHistory, LogPosition, Recovered, StorageError, Vfs};
-use dhlrs_store::{LogPiece, LogSource};
+use dhlrs_store::{LogBookmark, LogPiece, LogSource};
 
 use crate::disk::Cause;
 
@@ -29,19 +29,32 @@ impl<V: Vfs> LogSource for Source<V> {
         until: u64,
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> Result<(), String> {
+        self.read_on(from, until, &mut LogBookmark::default(), take)
+    }
+
+    fn read_on(
+        &self,
+        from: u64,
+        until: u64,
+        bookmark: &mut LogBookmark,
+        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
+    ) -> Result<(), String> {
         let (from, until) = (LogPosition::new(from), LogPosition::new(until));
         let read = self.0.open().and_then(|history| {
             let times = history.times(from, until)?;
             let time_of = |position| LogPiece::Time(times.get(&position).copied());
-            history.read(from, until, |piece| {
+            history.read_on(from, until, &mut bookmark.place, |piece| {
                 Ok::<_, StorageError>(match piece {
                     Recovered::Chunk(chunk) => take(time_of(from)) && take(LogPiece::Chunk(chunk)),
-                    Recovered::Batch {
-                        position,
-                        mut records,
-                    } => {
-                        take(time_of(position))
-                            && records.all(|record| take(LogPiece::Record(record)))
+                    Recovered::Batch { position, records } => {
+                        let mut count = 0;
+                        let mut records = records.inspect(|_| count += 1);
+                        let is_taken = take(time_of(position))
+                            && records.all(|record| take(LogPiece::Record(record)));
+                        if is_taken {
+                            bookmark.records += count;
+                        }
+                        is_taken
                     }
                 })
             })

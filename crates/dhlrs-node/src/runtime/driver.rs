@@ -16,7 +16,7 @@ use dhlrs_transport::Channel;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::{Duration, MissedTickBehavior, interval, sleep, sleep_until, timeout};
+use tokio::time::{Duration, Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use crate::clock::Clock;
@@ -110,6 +110,8 @@ pub(crate) struct State {
     pub(crate) replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
     /// Like `replays`, for callers with a scope, so that nobody else waits for them.
     pub(crate) scoped_replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
+    /// When both caches of replays are emptied. `None`: no replay has begun since they were.
+    pub(crate) replays_expire: Option<Instant>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,
@@ -150,6 +152,7 @@ impl State {
             work: JoinSet::new(),
             replays: Arc::default(),
             scoped_replays: Arc::default(),
+            replays_expire: None,
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
             last_link: 0,
             outputs: Vec::new(),
@@ -190,6 +193,11 @@ impl Driver {
             self.end_turn();
             let wake_ms = self.engine.next_wake_ms();
             let wake = sleep_until(self.clock.look_at(wake_ms.unwrap_or(u64::MAX)));
+            let expire = self.state.replays_expire;
+            let expired = async move {
+                sleep_until(expire?).await;
+                Some(())
+            };
             tokio::select! {
                 Some(input) = self.from_disks.recv() => self.disk_input(input),
                 Some(command) = self.commands.recv() => {
@@ -215,9 +223,23 @@ impl Driver {
                 Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => self.worked(done),
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
+                Some(()) = expired, if expire.is_some() => self.empty_replay_caches(),
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
                 _ = sweep.tick(), if !self.desks.is_empty() || !self.functions.is_empty() => self.sweep_calls(),
             }
+        }
+    }
+
+    fn empty_replay_caches(&mut self) {
+        self.state.replays_expire = None;
+        for cache in [&self.state.replays, &self.state.scoped_replays].map(Arc::clone) {
+            self.state.work.spawn(async move {
+                let mut cache = cache.lock_owned().await;
+                // Freeing a large tree takes too long for the driver's thread.
+                let free = move || *cache = dhlrs_store::ReplayCache::default();
+                joined(tokio::task::spawn_blocking(free).await);
+                None
+            });
         }
     }
 

@@ -1,6 +1,7 @@
 //! Passes each output of the engine to the task or thread that executes it, without waiting.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use dhlrs_bag::Snapshot;
@@ -16,6 +17,9 @@ use crate::mailbox::command::{AdminCall, Dial, DialEnd, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::runtime::driver::{Connection, Driver};
 use crate::runtime::function_tasks::FunctionCall;
+
+/// The time after a replay at which the node frees the indexes and trees of all replays.
+const REPLAY_CACHE_TIME: Duration = Duration::from_mins(10);
 
 impl Connection {
     /// Passes the unsent frames to the connection's task. Returns `false` if the queue is full.
@@ -160,6 +164,8 @@ impl Driver {
             // read.
             Output::Work { work, .. } if work.is_read() && self.commands.is_closed() => {}
             Output::Work { store, work } if work.is_replay() => {
+                let expire = tokio::time::Instant::now() + REPLAY_CACHE_TIME;
+                self.state.replays_expire.get_or_insert(expire);
                 let cache = if work.is_scoped_replay() {
                     self.state.scoped_replays.clone()
                 } else {

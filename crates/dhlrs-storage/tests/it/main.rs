@@ -12,6 +12,7 @@ mod data_dir;
 mod disk;
 mod driver;
 mod faults;
+mod history;
 mod inspection;
 mod log;
 mod loose_tail;

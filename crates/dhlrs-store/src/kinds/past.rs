@@ -9,6 +9,8 @@ pub(crate) mod blob_scan;
 pub(crate) mod branch;
 pub(crate) mod change_log;
 pub(crate) mod search;
+mod span_index;
+mod span_replay;
 pub(crate) mod trail;
 mod viewer;
 

@@ -137,8 +137,12 @@ impl Store {
             )),
             None => self.change_log_reader(),
         };
+        let incarnation = self.state.revision().incarnation;
         let replay = reader.map(|reader| {
-            move |cache: &mut ReplayCache| reader.list(listing, cache).map(ReplayAnswer::Changes)
+            move |cache: &mut ReplayCache| {
+                let page = reader.list(listing, incarnation, cache);
+                page.map(ReplayAnswer::Changes)
+            }
         });
         self.change_log.begin(id, caller, replay, out);
     }

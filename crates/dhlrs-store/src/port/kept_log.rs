@@ -19,10 +19,31 @@ pub trait LogSource: fmt::Debug + Send + Sync {
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> Result<(), String>;
 
+    /// Like [`read`](Self::read), but leaves out the pieces before the bookmark of an earlier call with the same `from`.
+    /// May advance the bookmark past pieces that `take` has accepted.
+    fn read_on(
+        &self,
+        from: u64,
+        until: u64,
+        _bookmark: &mut LogBookmark,
+        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
+    ) -> Result<(), String> {
+        self.read(from, until, take)
+    }
+
     /// Waits until the files have every applied change. Fails while a new member lacks the history.
     fn complete(&self) -> Result<(), String> {
         Ok(())
     }
+}
+
+/// The point at which a read of the log continues.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LogBookmark {
+    /// The numbers mean nothing to the caller. `None`: the read begins with the checkpoint.
+    pub place: Option<(u64, u64)>,
+    /// The number of `Record` and `Group` pieces between the checkpoint and this point.
+    pub records: u64,
 }
 
 #[derive(Clone, Copy, Debug)]

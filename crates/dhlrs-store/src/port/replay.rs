@@ -1,5 +1,6 @@
 //! A replay of the log for a read of the history, and the changes that it has found.
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt;
 
@@ -8,10 +9,15 @@ use dhlrs_wire::{
     ChangeLogPage, ChangeLogRequest, LoggedChange, PAGE_BYTES_MAX, ReadRow, Refusal, Revision,
 };
 
-/// The changes of the last replay that did not fit its page, so that the following pages need no replay. A cache serves
-/// one replay at a time.
+/// The results of earlier replays that save later ones. A cache serves one replay at a time. It may hold copies of
+/// stores, so its owner should drop it from time to time.
 #[derive(Debug, Default)]
-pub struct ReplayCache(Option<(Listing, Replayed)>);
+pub struct ReplayCache {
+    /// The changes of the last replay that did not fit its page, and the request for the next page.
+    rest: Option<(Listing, Replayed)>,
+    /// The indexes of replayed spans. Their type belongs to a later module. `None`: no span is indexed.
+    pub(crate) indexes: Option<Box<dyn Any + Send>>,
+}
 
 /// A request for a page of changes.
 #[derive(Debug, PartialEq)]
@@ -57,17 +63,17 @@ impl ReplayCache {
     pub(crate) fn page(
         &mut self,
         mut listing: Listing,
-        replay: impl FnOnce(&Listing) -> Result<Replayed, Refusal>,
+        replay: impl FnOnce(&Listing, &mut Self) -> Result<Replayed, Refusal>,
     ) -> Result<ChangeLogPage, Refusal> {
-        let mut found = match self.0.take().filter(|(next, _)| *next == listing) {
+        let mut found = match self.rest.take().filter(|(next, _)| *next == listing) {
             Some((_, found)) => found,
-            None => replay(&listing)?,
+            None => replay(&listing, self)?,
         };
         let page = found.take_page();
         if !found.rows.is_empty() {
             listing.request.before = page.next;
             listing.request.limit -= page.rows.len() as u64;
-            self.0 = Some((listing, found));
+            self.rest = Some((listing, found));
         }
         Ok(page)
     }

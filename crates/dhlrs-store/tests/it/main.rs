@@ -36,6 +36,7 @@ mod forwards;
 mod gaps;
 mod gateway;
 mod guards;
+mod indexed_history;
 mod kept_conflicts;
 mod kept_history;
 mod large_writes;

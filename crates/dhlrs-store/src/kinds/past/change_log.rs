@@ -4,22 +4,20 @@
 use std::sync::Arc;
 
 use dhlrs_bag::{Change, ChangeKind, Changes, Shown, Value};
-use dhlrs_path::StoreAddress;
+use dhlrs_path::{Path, StoreAddress};
 use dhlrs_trigger::{Inside, Kinds, Selector, Told};
 use dhlrs_wire::{
-    ChangeLogPage, ChangeLogRequest, ChangePosition, LoggedChange, Refusal, RefusalKind,
+    ChangeLogPage, ChangeLogRequest, ChangePosition, Incarnation, LoggedChange, Refusal,
+    RefusalKind,
 };
 
-use crate::config::Config;
-use crate::durable::entry::unpack;
-use crate::durable::record::Record;
-use crate::kinds::image::{ImageReader, Restored};
-use crate::migrate::revision_writer;
+use crate::durable::image::{Part, parts};
+use crate::kinds::past::span_index::{SpanIndex, indexed_branch};
+use crate::kinds::past::span_replay::{LoggedWrite, SpanReplay};
 use crate::port::attribution::AttributionSource;
 use crate::port::kept_log::{LogPiece, LogSource};
 use crate::port::replay::{Listing, ReplayCache, Replayed, Viewer};
 use crate::state::attribution_files::SpanReader;
-use crate::write::commit::Replay;
 
 /// The maximum memory in bytes of the changes that one replay keeps. Older changes need another replay.
 const FOUND_BYTES_MAX: u64 = 32 << 20;
@@ -55,19 +53,27 @@ impl ChangeLogReader {
             viewer: None,
             request,
         };
-        self.list(listing, cache)
+        cache.page(listing, |listing, _| retried(|| self.replay(listing, None)))
     }
 
+    /// Reads one page for a running store, whose last committed revision has this incarnation.
     pub(crate) fn list(
         &self,
         listing: Listing,
+        incarnation: Incarnation,
         cache: &mut ReplayCache,
     ) -> Result<ChangeLogPage, Refusal> {
-        cache.page(listing, |listing| retried(|| self.replay(listing)))
+        cache.page(listing, |listing, cache| {
+            retried(|| self.replay(listing, Some((incarnation, cache))))
+        })
     }
 
-    /// Replays the newest part of the log that has changes before the request's position.
-    fn replay(&self, listing: &Listing) -> Result<Replayed, Refusal> {
+    /// Reads the newest part of the log that has changes before the request's position.
+    fn replay(
+        &self,
+        listing: &Listing,
+        cache: Option<(Incarnation, &mut ReplayCache)>,
+    ) -> Result<Replayed, Refusal> {
         let request = &listing.request;
         let asked = request
             .before
@@ -88,28 +94,61 @@ impl ChangeLogReader {
                 oldest.filter(|oldest| *oldest > 0 && revision_max > 0);
             return Ok(nothing);
         };
-        let until = beginnings.get(at + 1).copied();
-        let mut pass = Pass::new(self, listing, revision_max);
-        let mut taken = Ok(true);
-        let read = self
-            .log
-            .read(beginnings[at], until.unwrap_or(u64::MAX), &mut |piece| {
-                taken = pass.take(piece);
-                matches!(taken, Ok(true))
-            });
-        read.map_err(unreadable)?;
-        let has_ended_early = taken? && pass.revision.max(first) < revision_max;
-        let has_later = until.is_some() || self.revision_max.is_some();
-        let mut found = pass.found;
-        let page = &mut found.last_page;
-        page.missing_revision = (has_ended_early && has_later).then_some(revision_max);
+        let (from, until) = (beginnings[at], beginnings.get(at + 1).copied());
+        let indexed = cache.and_then(|(incarnation, cache)| {
+            let top = indexed_branch(&request.pattern)?;
+            let index = SpanIndex::updated(cache, self, incarnation, &beginnings, at)?;
+            index.select(&top, revision_max, || Pass::new(self, listing, top.clone()))
+        });
+        let mut pass = match indexed {
+            Some(pass) => pass,
+            None => self.replay_span(listing, (from, until), first, revision_max)?,
+        };
+        let mut found = std::mem::take(&mut pass.found);
         // Only a whole span of earlier changes ends the search, because the clock may have been wrong for a while.
         let is_too_old = pass.latest_ms.is_some_and(|ms| ms < request.times_ms.0);
-        page.next = match found.rows.front() {
+        found.last_page.next = match found.rows.front() {
             Some(oldest) if pass.has_dropped_rows => Some(oldest.position),
             _ => (first > 0 && !is_too_old).then(|| ChangePosition::start_of(first + 1)),
         };
         Ok(found)
+    }
+
+    /// Replays a span whose checkpoint has the revision `first`.
+    fn replay_span<'a>(
+        &self,
+        listing: &'a Listing,
+        (from, until): (u64, Option<u64>),
+        first: u64,
+        revision_max: u64,
+    ) -> Result<Pass<'a>, Refusal> {
+        let mut pass = Pass::new(self, listing, Path::ROOT);
+        let mut replay = SpanReplay::new(&self.store, revision_max, self.memory_bytes_max);
+        let mut notes = self.notes();
+        let mut taken = Ok(true);
+        let read = self
+            .log
+            .read(from, until.unwrap_or(u64::MAX), &mut |piece| {
+                taken = replay.take(piece, &mut notes, &mut |write, lost, tree| {
+                    pass.take(&write, &lost.inside(&write.changes, tree));
+                    check_memory(
+                        tree.memory_bytes() + pass.found_bytes,
+                        self.memory_bytes_max,
+                    )
+                });
+                matches!(taken, Ok(true))
+            });
+        read.map_err(unreadable)?;
+        let has_ended_early = taken? && replay.revision.max(first) < revision_max;
+        let has_later = until.is_some() || self.revision_max.is_some();
+        pass.found.last_page.missing_revision =
+            (has_ended_early && has_later).then_some(revision_max);
+        Ok(pass)
+    }
+
+    pub(super) fn notes(&self) -> Option<SpanReader<'_>> {
+        let source = self.attributions.as_deref()?;
+        Some(SpanReader::new(source, None))
     }
 }
 
@@ -135,58 +174,44 @@ pub(super) fn last_before(
 
 /// Returns the revision of a checkpoint, without building its tree.
 fn revision_at(log: &dyn LogSource, beginning: u64) -> Result<u64, Refusal> {
-    let (mut image, mut pushed) = (ImageReader::default(), Ok(()));
+    let mut found = None;
     let read = log.read(beginning, beginning, &mut |piece| {
         if let LogPiece::Chunk(chunk) = piece {
-            pushed = image.push(chunk);
+            found = parts(chunk).find_map(|part| match part {
+                Ok(Part::Head { revision, .. }) => Some(Ok(revision)),
+                Ok(_) => None,
+                Err(error) => Some(Err(error)),
+            });
         }
-        pushed.is_ok() && image.revision().is_none()
+        found.is_none()
     });
     read.map_err(unreadable)?;
-    pushed.map_err(unreadable)?;
-    Ok(image.revision().unwrap_or(0))
+    found.unwrap_or(Ok(0)).map_err(unreadable)
 }
 
-/// One replay, which keeps the newest changes that a request selects.
-struct Pass<'a> {
-    request: &'a ChangeLogRequest,
+/// One pass over revisions, which keeps the newest changes that a request selects.
+pub(super) struct Pass<'a> {
+    pub(super) request: &'a ChangeLogRequest,
     viewer: Option<&'a Viewer>,
-    revision_max: u64,
+    /// Only the changes at, above and below this path are examined.
+    top: Path<'static>,
     memory_bytes_max: u64,
-    config: Config,
-    image: ImageReader,
-    chunk_bytes: u64,
-    spans: Option<SpanReader<'a>>,
-    /// The time that 0.1 has stored for the current commit group, in ms since 1970. `None`: there is none.
-    group_ms: Option<u64>,
     selector: Selector,
-    /// The revision after the last record. 0: there was no record.
-    revision: u64,
-    /// The latest time of a replayed revision, in ms since 1970.
-    latest_ms: Option<u64>,
-    found: Replayed,
+    /// The latest time of a revision, in ms since 1970.
+    pub(super) latest_ms: Option<u64>,
+    pub(super) found: Replayed,
     found_bytes: u64,
-    has_dropped_rows: bool,
+    pub(super) has_dropped_rows: bool,
 }
 
 impl<'a> Pass<'a> {
-    fn new(reader: &'a ChangeLogReader, listing: &'a Listing, revision_max: u64) -> Self {
-        let (store, request) = (&reader.store, &listing.request);
+    fn new(reader: &ChangeLogReader, listing: &'a Listing, top: Path<'static>) -> Self {
         Self {
-            request,
+            request: &listing.request,
             viewer: listing.viewer.as_ref(),
-            revision_max,
+            top,
             memory_bytes_max: reader.memory_bytes_max,
-            config: Config::new(store.node().clone(), store.store().clone(), [0; 32]),
-            image: ImageReader::default(),
-            chunk_bytes: 0,
-            spans: reader
-                .attributions
-                .as_deref()
-                .map(|source| SpanReader::new(source, None)),
-            group_ms: None,
-            selector: Selector::new(request.pattern.clone(), Kinds::ALL),
-            revision: 0,
+            selector: Selector::new(listing.request.pattern.clone(), Kinds::ALL),
             latest_ms: None,
             found: Replayed::default(),
             found_bytes: 0,
@@ -194,69 +219,14 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns whether the replay goes on.
-    fn take(&mut self, piece: LogPiece<'_>) -> Result<bool, Refusal> {
-        match piece {
-            LogPiece::Time(group_ms) => {
-                self.group_ms = group_ms;
-                Ok(true)
-            }
-            LogPiece::Chunk(_) if self.image.watches.is_some() => Ok(true),
-            LogPiece::Chunk(chunk) => {
-                self.chunk_bytes += chunk.len() as u64;
-                check_memory(
-                    self.chunk_bytes * TREE_BYTES_PER_CHUNK_BYTE,
-                    self.memory_bytes_max,
-                )?;
-                self.image.push(chunk).map_err(unreadable)?;
-                Ok(true)
-            }
-            LogPiece::Record(bytes) => self.apply(Record::decode(bytes).map_err(unreadable)?),
-            LogPiece::Group { records } => {
-                // A group of 0.1 may have no writer.
-                self.image.restored(None).map_err(unreadable)?.head.writer = None;
-                for record in unpack(records).map_err(unreadable)? {
-                    if !self.apply(record)? {
-                        return Ok(false);
-                    }
-                }
-                Ok(true)
-            }
-        }
-    }
-
-    fn apply(&mut self, record: Record) -> Result<bool, Refusal> {
-        if super::revision_after(&record).is_some_and(|next| next > self.revision_max) {
-            return Ok(false);
-        }
-        let Restored { head, kind } = self.image.restored(None).map_err(unreadable)?;
-        let replayed = kind
-            .replay(head, &self.config, record)
-            .map_err(unreadable)?;
-        self.revision = head.revision;
-        let Some((changes, lost)) = replayed else {
-            return Ok(true);
-        };
-        let (inside, tree_bytes) = (lost.inside(&changes, &head.bag), head.bag.memory_bytes());
-        let writer = match (&head.writer, &mut self.spans) {
-            (None, Some(spans)) => {
-                let note = spans.note(head.incarnation().0, head.revision)?;
-                revision_writer(note.unwrap_or_default()).map_err(unreadable)?
-            }
-            (writer, _) => writer.clone(),
-        };
-        let sent_ms = changes.meta.stamp.map(|(wall_ms, _)| wall_ms);
-        let written_ms = self.group_ms.or(sent_ms).unwrap_or(0);
-        let (wall_ms, principal) =
-            writer.map_or((written_ms, None), |own| (own.wall_ms, own.principal));
+    pub(super) fn take(&mut self, write: &LoggedWrite, inside: &Inside) {
+        let wall_ms = write.wall_ms;
         self.found.last_page.begins_ms.get_or_insert(wall_ms);
         self.latest_ms = self.latest_ms.max(Some(wall_ms));
         let (since_ms, until_ms) = self.request.times_ms;
         if (since_ms..=until_ms).contains(&wall_ms) {
-            self.collect(&changes, &inside, wall_ms, principal.as_deref());
+            self.collect(&write.changes, inside, wall_ms, write.principal.as_deref());
         }
-        check_memory(tree_bytes + self.found_bytes, self.memory_bytes_max)?;
-        Ok(true)
     }
 
     /// Adds the changes of one revision, as a watch of the pattern gets them.
@@ -269,10 +239,11 @@ impl<'a> Pass<'a> {
     ) {
         let mut told = Told::default();
         for (at, change) in changes.list.iter().enumerate() {
-            if self
-                .selector
-                .tell(changes, at, Some(inside), &mut told)
-                .is_err()
+            let mut paths = change.old_path.iter().chain([&change.path]);
+            if paths.any(|path| path.starts_with(&self.top) || self.top.starts_with(path))
+                && (self.selector)
+                    .tell(changes, at, Some(inside), &mut told)
+                    .is_err()
             {
                 told.changes.push(std::borrow::Cow::Borrowed(change));
             }
@@ -325,7 +296,7 @@ impl<'a> Pass<'a> {
 }
 
 /// Runs a replay, and once more if a checkpoint may have replaced the files since they were listed.
-pub(crate) fn retried<T>(replay: impl Fn() -> Result<T, Refusal>) -> Result<T, Refusal> {
+pub(crate) fn retried<T>(mut replay: impl FnMut() -> Result<T, Refusal>) -> Result<T, Refusal> {
     match replay() {
         Err(refusal) if refusal.kind() == RefusalKind::Unavailable => replay(),
         result => result,
