@@ -7,6 +7,9 @@ use dhlrs_bag::{NodeId, Op};
 use crate::view::bag_ops::Showing;
 use crate::view::displaced_labels::{displaced_label, shown_label};
 
+/// A bag is sorted, instead of moving each child, if it has fewer than this many children for each moved one.
+const CHILDREN_PER_MOVE_MIN: u64 = 16;
+
 /// The reason why a bag node cannot move to its new position yet.
 pub(crate) enum Obstacle {
     None,
@@ -175,36 +178,52 @@ impl Showing<'_> {
     /// Moves the children that got a new position in the same bag.
     pub(crate) fn reorder(&mut self) {
         let mut bags: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
+        let mut arrivals: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
         for (id, old, now) in self.stayed() {
             let stays = old.parent == now.parent && old.place != now.place;
-            if stays && !self.covered.contains(&id) && !self.placed.contains(&id) {
+            if self.placed.contains(&id) {
+                arrivals.entry(now.parent).or_default().push(id);
+            } else if stays && !self.covered.contains(&id) {
                 bags.entry(now.parent).or_default().push(id);
             }
         }
         // A single child inserted among unmoved siblings is positioned correctly. With several, the first may be
-        // misplaced, so the bag is sorted.
+        // misplaced.
         for (bag, entered) in &self.entered {
             if *entered > 1 {
                 bags.entry(*bag).or_default();
             }
         }
-        for (bag, ids) in bags {
-            match ids.as_slice() {
-                [id] if !self.entered.contains_key(&bag) => {
-                    let (id, after) = (*id, self.after(*id, bag));
-                    let Some(node) = self.bag.node_by_id(id) else {
-                        continue;
-                    };
-                    let label = node.label().clone();
-                    self.apply(Op::Move {
-                        id,
-                        parent: bag,
-                        after,
-                        label,
-                    });
-                }
-                _ => self.sort(bag),
+        for (bag, mut ids) in bags {
+            let arrived = arrivals.remove(&bag).unwrap_or_default();
+            // New bags and successors can enter too. Only a sort finds them.
+            let are_all_known = arrived.len() == self.entered.get(&bag).copied().unwrap_or(0);
+            ids.extend(arrived);
+            let children = self.bag.node_by_id(bag).map_or(0, |node| node.len());
+            let are_few = ids.len() == 1 || ids.len() as u64 * CHILDREN_PER_MOVE_MIN <= children;
+            if are_all_known && are_few {
+                self.move_each(bag, ids);
+            } else {
+                self.sort(bag);
             }
+        }
+    }
+
+    /// Moves children in their final order, so that each follows a sibling that is already in place.
+    fn move_each(&mut self, parent: NodeId, mut ids: Vec<NodeId>) {
+        ids.sort_by_cached_key(|id| self.reducer.head.tree.position(parent, *id, None));
+        for id in ids {
+            let after = self.after(id, parent);
+            let Some(node) = self.bag.node_by_id(id) else {
+                continue;
+            };
+            let label = node.label().clone();
+            self.apply(Op::Move {
+                id,
+                parent,
+                after,
+                label,
+            });
         }
     }
 

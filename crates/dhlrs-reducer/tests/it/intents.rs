@@ -2,7 +2,7 @@
 //! exceptions are at the end of this file. `intents_together` covers concurrent edits.
 
 use dhlrs_bag::{
-    Attributes, Bag, Branch, Change, Content, Edit, GuardedEdit, Label, Name, Position,
+    Attributes, Bag, Branch, Change, ChangeKind, Content, Edit, GuardedEdit, Label, Name, Position,
     Precondition, Row, SortField, SortKey, SortTerm, Value,
 };
 use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
@@ -258,6 +258,38 @@ fn alone_it_is_like_a_store_of_its_own() {
             "seed {seed}"
         );
         assert_eq!(naive::shown_by(&again), naive::shown_by(&replica.reducer));
+    }
+}
+
+#[test]
+fn a_few_moves_in_wide_bags_are_reported_as_moves() {
+    let mut random = Random::new(1);
+    let mut owned = Bag::new();
+    let mut replica = alone();
+    let mut edits =
+        Vec::from_iter((0..240).map(|n| set(&format!("{}.r{n}", ["a", "b"][n % 2]), 0).into()));
+    owned.edit_all(&edits).unwrap();
+    edit(&mut replica, &edits, 1_000).unwrap();
+    for step in 0..60 {
+        edits.clear();
+        for _ in 0..random.between(2, 5) {
+            // The moves stay near the start, so that they often depend on each other.
+            let [from, to] = [(); 2].map(|()| random.pick(&["a", "b"]));
+            let child = owned
+                .node(&path(&format!("{from}.#{}", random.below(6))))
+                .unwrap();
+            let next = GuardedEdit::from(Edit::Move {
+                path: child.path(),
+                to: path(&format!("{to}.{}", child.label())),
+                position: Some(Position::At(random.below(6) as i64)),
+            });
+            owned.edit(next.clone()).unwrap();
+            edits.push(next);
+        }
+        edit(&mut replica, &edits, 1_001 + step).unwrap();
+        assert!(*replica.bag == *owned, "step {step}: {edits:?}");
+        let mut kinds = replica.told.iter().map(|change| change.kind);
+        assert!(kinds.all(|kind| kind == ChangeKind::Move), "step {step}");
     }
 }
 
