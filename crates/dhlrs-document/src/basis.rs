@@ -104,6 +104,7 @@ impl StoredCopy {
             is_typed: seen.is_some(),
             is_update: false,
             is_copy: true,
+            changed: None,
             seen,
         };
         let mut writer = Writer::new(&self.bag, style);

@@ -6,6 +6,7 @@ use dhlrs_bag::document::{Document, Placement};
 use dhlrs_bag::{Bag, BagNode, Edit, marks};
 use dhlrs_path::Path;
 
+use crate::changed_fields::ChangedFields;
 use crate::difference::{Difference, Mover};
 use crate::error::{PlanError, invalid};
 use crate::planted::{Planted, PlantedContent};
@@ -88,7 +89,7 @@ impl<'a> Writer<'a> {
         {
             self.cleared
                 .extend(has_ttl(old).then(|| (path.clone(), old.id())));
-            self.difference(path, old, &planted, rearranges)?;
+            self.difference(path, old, &planted, rearranges, None)?;
         } else {
             // A replica compares by label, and would otherwise treat a moved item as new.
             let moved =
@@ -146,24 +147,23 @@ impl<'a> Writer<'a> {
         else {
             return self.set(path, document, &Placement::default());
         };
-        self.update_in(self.style.context, path, old, document)
+        self.update_in(self.style, path, old, document)
     }
 
     fn update_in(
         &mut self,
-        context: &Context<'_>,
+        style: Style<'_>,
         path: &Path<'static>,
         old: BagNode<'_>,
         document: &Document,
     ) -> Result<(), PlanError> {
         let path = &by_labels(path, Some(old));
         let style = Style {
-            context,
             is_update: true,
-            ..self.style
+            ..style
         };
         let (planted, rearranges) = style.plant(document, Some(old))?;
-        self.difference(path, old, &planted, rearranges)?;
+        self.difference(path, old, &planted, rearranges, style.changed)?;
         if style.context.confirms && style.context.is_replica {
             self.edits.push(planted.put(path.clone(), None, None)?);
         }
@@ -183,24 +183,29 @@ impl<'a> Writer<'a> {
         }
         let old = self.tree.stored_node(path);
         let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
-        self.style.check_size(old)?;
-        let merged = base::merged(
-            &by_labels(path, Some(old)),
-            base,
-            value,
-            &Document::of(old),
-            self.style.context.rebase_text,
-        )?;
+        let of_store = self.style.context;
+        // A confirmation writes the unchanged fields too.
+        let changed = ChangedFields::new(old, base, value).filter(|_| !of_store.confirms);
+        let style = Style {
+            changed: changed.as_ref(),
+            ..self.style
+        };
+        style.check_size(old)?;
+        let (base, value, stored) = match &changed {
+            Some(changed) => (&changed.base, &changed.saved, changed.stored()),
+            None => (base, value, Document::of(old)),
+        };
+        let placed = by_labels(path, Some(old));
+        let merged = base::merged(&placed, base, value, &stored, of_store.rebase_text)?;
         // The merge can form a `$file` from stored data. Only those that the caller has sent are checked for its rights.
         let sent = LazyCell::new(|| files::changed_hashes(Some(base), value));
-        let of_store = self.style.context;
-        let context = Context {
+        let context = &Context {
             has_file: &|blob| {
                 sent.contains(blob.hash.to_string().as_str()) && (of_store.has_file)(blob)
             },
             ..*of_store
         };
-        self.update_in(&context, path, old, &merged)
+        self.update_in(Style { context, ..style }, path, old, &merged)
     }
 
     fn difference(
@@ -209,6 +214,7 @@ impl<'a> Writer<'a> {
         old: BagNode<'_>,
         planted: &Planted<'_>,
         rearranges: bool,
+        changed: Option<&ChangedFields<'_>>,
     ) -> Result<(), PlanError> {
         let moved = rearranges
             .then(|| self.arrange(path, planted))
@@ -222,6 +228,7 @@ impl<'a> Writer<'a> {
         let mut difference = Difference {
             edits: &mut self.edits,
             defers_lists: self.style.is_copy,
+            changed,
         };
         difference.node(path.clone(), old, planted)
     }

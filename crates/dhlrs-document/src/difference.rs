@@ -8,6 +8,7 @@ use dhlrs_bag::marks::{self, Rank};
 use dhlrs_bag::{Attributes, Bag, BagNode, Branch, Edit, Position, Value, longest_rising};
 use dhlrs_path::Path;
 
+use crate::changed_fields::{ChangedFields, compared_children};
 use crate::error::PlanError;
 use crate::items::opening;
 use crate::planted::{Planted, PlantedContent};
@@ -70,6 +71,7 @@ pub(crate) struct Difference<'e> {
     pub(crate) edits: &'e mut Vec<Edit>,
     /// Whether a changed list of scalars is left to the store. Only a replica writes it item by item.
     pub(crate) defers_lists: bool,
+    pub(crate) changed: Option<&'e ChangedFields<'e>>,
 }
 
 impl Difference<'_> {
@@ -115,7 +117,7 @@ impl Difference<'_> {
         let stored = children.iter().map(|child| old.child(&child.label));
         let stored = Vec::from_iter(stored.map(|node| node.filter(|node| !node.is_overlay())));
         let staying = BTreeSet::from_iter(stored.iter().flatten().map(BagNode::id));
-        for gone in old.children() {
+        for gone in compared_children(old, self.changed) {
             if !gone.is_overlay() && !staying.contains(&gone.id()) {
                 let path = bag.child(gone.label())?;
                 self.edits.push(Edit::Remove { path });

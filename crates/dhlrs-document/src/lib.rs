@@ -30,6 +30,7 @@
 
 mod base;
 mod basis;
+mod changed_fields;
 mod content;
 mod context;
 mod difference;

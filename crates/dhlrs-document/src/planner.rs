@@ -78,6 +78,7 @@ pub fn plan<'a>(
             is_update: false,
             is_copy: false,
             seen: None,
+            changed: None,
         },
         plan: Plan::default(),
         step: 0,

@@ -12,6 +12,7 @@ use dhlrs_bag::{Attributes, BagNode, Label, NodeId, Text, Value};
 use dhlrs_blob::BlobId;
 
 use crate::base::by_key;
+use crate::changed_fields::{ChangedFields, compared_children};
 use crate::digest::Digest;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::{UniqueLabels, key_label};
@@ -36,6 +37,8 @@ pub(crate) struct Style<'a> {
     pub(crate) is_copy: bool,
     /// The view of a Rust type. `None`: the writer sees all content.
     pub(crate) seen: Option<&'a Seen<'a>>,
+    /// The only fields that the document stands for. `None`: it stands for the whole bag node.
+    pub(crate) changed: Option<&'a ChangedFields<'a>>,
 }
 
 impl<'a> Style<'a> {
@@ -59,7 +62,14 @@ impl<'a> Style<'a> {
 
     /// Refuses content that would take the store too long to compare.
     pub(crate) fn check_size(self, old: BagNode<'_>) -> Result<(), PlanError> {
-        if self.is_copy || old.stored_walk().nth(PAIRED_NODES_MAX).is_none() {
+        let fits = || match self.changed_in(Some(old)) {
+            Some(changed) => {
+                let mut below = changed.nodes.iter().flat_map(BagNode::stored_walk);
+                below.nth(PAIRED_NODES_MAX).is_none()
+            }
+            None => old.stored_walk().nth(PAIRED_NODES_MAX).is_none(),
+        };
+        if self.is_copy || fits() {
             return Ok(());
         }
         Err(PlanErrorKind::TooLarge.because(format!(
@@ -67,6 +77,11 @@ impl<'a> Style<'a> {
              write its parts",
             old.path()
         )))
+    }
+
+    fn changed_in(self, bag: Option<BagNode<'_>>) -> Option<&'a ChangedFields<'a>> {
+        self.changed
+            .filter(|changed| bag.is_some_and(|bag| changed.are_in(bag)))
     }
 
     /// Whether the bag node has a TTL, or attributes other than marks.
@@ -127,7 +142,8 @@ impl<'a> Planter<'a> {
         let mut bags = Vec::from_iter(top.filter(is_searched));
         while let Some(bag) = bags.pop() {
             let is_list = marks::items(bag).is_some();
-            for child in bag.children().filter(|child| !child.is_overlay()) {
+            let children = compared_children(bag, self.style.changed).into_iter();
+            for child in children.filter(|child| !child.is_overlay()) {
                 if is_list
                     && !self.claimed.contains(&child.id())
                     && let Some(id) = self.view(child).as_deref().and_then(item_matcher::identity)
@@ -185,7 +201,7 @@ impl<'a> Planter<'a> {
             Document::Object(members) => {
                 files::refuse_extended(members)?;
                 // A later write or removal could leave the bag with the labels 0, 1, 2 …, which read as a list.
-                let needs_mark = members.is_empty()
+                let needs_mark = members.is_empty() && self.style.changed_in(old).is_none()
                     || members.iter().any(|(key, _)| key.as_str() == "0")
                     || old.is_some_and(|old| Shape::of(old.attributes()) == Some(Shape::Object));
                 let children = self.members(members, old)?;
@@ -304,6 +320,14 @@ impl<'a> Planter<'a> {
                     children.push(self.keep(undeclared.label().clone(), undeclared));
                 }
             }
+        }
+        if let Some(&ChangedFields { last_other, .. }) = self.style.changed_in(Some(old)) {
+            let at = children.partition_point(|child| {
+                child
+                    .origin
+                    .is_some_and(|own| own.index() < last_other.index())
+            });
+            children.insert(at, self.keep(last_other.label().clone(), last_other));
         }
         // A Rust type has its own field order, and JavaScript puts numeric keys first.
         let has_numbers = || children.iter().any(|child| marks::is_number(&child.label));

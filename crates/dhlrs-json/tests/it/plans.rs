@@ -1,7 +1,7 @@
 //! Laws of the planner, in owned and replicated stores, for JSON and for Rust types.
 
-use dhlrs_bag::{Change, GuardedEdit};
-use dhlrs_document::{Basis, LabelSeed, StoredCopy};
+use dhlrs_bag::{Change, GuardedEdit, Value};
+use dhlrs_document::{Basis, Context, LabelSeed, PAIRED_NODES_MAX, StoredCopy, plan};
 use dhlrs_json::document::{Action, Document, position_at};
 use dhlrs_process_testkit::repetitions;
 use proptest::collection::vec;
@@ -14,6 +14,7 @@ use serde_json::{Value as Json, json};
 use crate::store::{Store, document, removal, set, step};
 
 const PLAIN_KEYS: &[&str] = &["a", "b", "id"];
+const RECORD_KEYS: &[&str] = &["a", "b", "c", "d", "e", "u", "v", "w", "0", "1", "", "x.y"];
 const ODD_KEYS: &[&str] = &["a", "id", "id", "0", "1", "", "x.y", "#0", "_pos"];
 
 proptest! {
@@ -33,6 +34,44 @@ proptest! {
             }
             prop_assert_eq!(store.json("doc"), json);
         }
+    }
+
+    #[test]
+    fn a_save_of_the_changed_fields_plans_the_edits_of_a_whole_save(
+        [is_replica, keeps_cards, has_overlay]: [bool; 3],
+        stored in vec((select(RECORD_KEYS), documents(PLAIN_KEYS)), 0..9),
+        changes in vec((select(RECORD_KEYS), 0..4, documents(PLAIN_KEYS)), 0..4),
+        boards in [boards(), boards()],
+    ) {
+        let mut stored = Json::from_iter(stored);
+        let [before, after] = boards.map(|lists| lists.map(|cards| json!(cards)));
+        [stored["todo"], stored["done"]] = before;
+        let (mut base, mut value) = (stored.clone(), stored.clone());
+        if !keeps_cards {
+            [value["todo"], value["done"]] = after;
+        }
+        for (key, kind, json) in changes {
+            match kind {
+                0 => _ = value.as_object_mut().unwrap().remove(key),
+                1 => base[key] = json,
+                _ => value[key] = json,
+            }
+        }
+        let mut store = Store::new(is_replica.then_some(1));
+        store.write("doc", set(&stored, false));
+        let mut bag = store.bag().clone();
+        if has_overlay {
+            _ = bag.set_overlay(&"doc.e".parse().unwrap(), Some(Value::Int(1).into()));
+        }
+        let planned = |is_whole: bool| {
+            let Document::Object(mut members) = document(&value, false) else { unreachable!() };
+            // A typed record is compared whole. This typing changes nothing else.
+            members.typing = is_whole.then(Box::default);
+            let save = Action::Save { base: document(&base, false), value: Document::Object(members) };
+            let context = Context { is_replica, ..Context::default() };
+            format!("{:?}", plan(&bag, &[step("doc", save)], &context))
+        };
+        prop_assert_eq!(planned(false), planned(true));
     }
 
     #[test]
@@ -126,6 +165,23 @@ fn a_transaction_extends_a_list_that_it_has_made_of_an_object() {
         .run(&actions.map(|action| step("doc", action)), false)
         .unwrap();
     assert_eq!(store.json("doc"), json!([1, {}]));
+}
+
+#[test]
+fn a_save_reads_no_field_that_it_leaves_unchanged() {
+    let mut store = Store::new(None);
+    store.write("doc", set(&json!({"a": 1}), false));
+    // A save that read all of these would be refused.
+    let mut bag = store.bag().clone();
+    for number in 0..PAIRED_NODES_MAX {
+        bag.set(&format!("doc.f{number}"), 0).unwrap();
+    }
+    let [base, value] = [1, 2].map(|a| document(&json!({"a": a}), false));
+    let steps = [step("doc", Action::Save { base, value })];
+    assert_eq!(
+        plan(&bag, &steps, &Context::default()).unwrap().edits.len(),
+        1
+    );
 }
 
 /// Few keys and values, so that two documents have much in common.
