@@ -40,6 +40,13 @@ pub(super) fn json_rows<'a>(
     Some(json)
 }
 
+/// The part of a bag node that the fields of a search select.
+enum Part<'a> {
+    Whole,
+    /// The bag without its children, or these items of a list of scalars, by their index.
+    Items(BTreeMap<usize, &'a Value>),
+}
+
 pub(super) struct Rows {
     /// The selected fields, each with a flag for whether any record had that field.
     fields: Vec<(Path<'static>, bool)>,
@@ -78,37 +85,12 @@ impl Rows {
         let path = record.path();
         let mut rows = vec![row(&record, 0, path.to_string(), View::Cached)];
         self.bytes += rows[0].encoded_bytes();
-        let placed = Vec::from_iter(
-            self.fields
-                .iter()
-                .map(|(field, _)| marks::by_numbers_below(record, field)),
-        );
-        let mut walk = record.walk().in_list_order();
-        while !self.is_shallow
-            && self.bytes <= RESULT_BYTES_MAX
-            && let Some(visited) = walk.next()
-        {
-            let mut items = None;
-            if !self.fields.is_empty() {
-                let path = visited.node.path();
-                let path = path.tail(usize::from(visited.depth) + 1);
-                if !self.chooses(&placed, &path, visited.node.is_bag()) {
-                    items = self.chosen_items(&placed, &path, visited.node);
-                    if items.is_none() {
-                        walk.skip_inside();
-                        continue;
-                    }
-                }
+        if !self.is_shallow {
+            if self.fields.is_empty() {
+                self.push_descendants(record, 0, &mut rows);
+            } else {
+                self.push_fields(record, &mut rows);
             }
-            let mut row = row(
-                &visited.node,
-                visited.depth + 1,
-                visited.node.label().to_string(),
-                View::Cached,
-            );
-            row.value = items.or(row.value);
-            self.bytes += row.encoded_bytes();
-            rows.push(row);
         }
         if self.bytes <= RESULT_BYTES_MAX {
             rows.into_iter().for_each(|row| self.add_to_page(row));
@@ -129,37 +111,74 @@ impl Rows {
         absent.map(|(path, _)| format!("no returned record has the field `{path}`"))
     }
 
-    /// `placed` has each field with the record's labels in place of its positions, if it has any.
-    fn chooses(&mut self, placed: &[Option<Path<'static>>], path: &Path<'_>, is_bag: bool) -> bool {
-        let mut is_chosen = false;
-        for ((field, is_seen), placed) in self.fields.iter_mut().zip(placed) {
-            let field = placed.as_ref().unwrap_or(field);
-            *is_seen |= path.starts_with(field);
-            is_chosen |= path.starts_with(field) || is_bag && field.starts_with(path);
+    fn push_descendants(&mut self, bag: BagNode<'_>, depth: u16, rows: &mut Vec<ReadRow>) {
+        let mut walk = bag.walk().in_list_order();
+        while self.bytes <= RESULT_BYTES_MAX
+            && let Some(visited) = walk.next()
+        {
+            let row = inner_row(visited.node, depth + visited.depth + 1);
+            self.bytes += row.encoded_bytes();
+            rows.push(row);
         }
-        is_chosen
     }
 
-    /// Returns the items that the fields select in a list of scalars, as a list. `None`: they select none.
-    fn chosen_items(
-        &mut self,
-        placed: &[Option<Path<'static>>],
-        path: &Path<'_>,
-        node: BagNode<'_>,
-    ) -> Option<Value> {
-        let list = node.value().filter(|value| value.as_list().is_some())?;
-        let mut items = BTreeMap::new();
-        for ((field, is_seen), placed) in self.fields.iter_mut().zip(placed) {
-            let field = placed.as_ref().unwrap_or(field);
-            if field.parent().as_ref() == Some(path)
-                && let Some((index, item)) = marks::scalar_item(list, &field.last()?)
+    fn push_fields(&mut self, record: BagNode<'_>, rows: &mut Vec<ReadRow>) {
+        let mut last_whole: Option<Vec<u64>> = None;
+        for (places, (node, part)) in self.select(record) {
+            if last_whole
+                .as_ref()
+                .is_some_and(|own| places.starts_with(own))
             {
-                *is_seen = true;
-                items.insert(index, item.clone());
+                continue;
+            }
+            let depth = places.len() as u16;
+            let mut row = inner_row(node, depth);
+            if let Part::Items(items) = &part
+                && !node.is_bag()
+            {
+                match List::new(items.values().copied().cloned().collect()) {
+                    Ok(list) if !items.is_empty() => row.value = Some(Value::List(list)),
+                    _ => continue,
+                }
+            }
+            self.bytes += row.encoded_bytes();
+            rows.push(row);
+            if matches!(part, Part::Whole) {
+                self.push_descendants(node, depth, rows);
+                last_whole = Some(places);
             }
         }
-        let items = List::new(items.into_values().collect()).ok()?;
-        (!items.items().is_empty()).then_some(Value::List(items))
+    }
+
+    /// Returns the bag nodes along the fields. Each key has the index of each step below the record, which gives tree order.
+    fn select<'a>(&mut self, record: BagNode<'a>) -> BTreeMap<Vec<u64>, (BagNode<'a>, Part<'a>)> {
+        let mut selected = BTreeMap::new();
+        for (field, is_seen) in &mut self.fields {
+            let mut node = record;
+            let mut places = Vec::new();
+            for step in field.steps() {
+                let Some(child) = marks::child(node, &step) else {
+                    break;
+                };
+                node = child;
+                places.push(marks::index_of(node));
+                let empty = (node, Part::Items(BTreeMap::new()));
+                let (_, part) = selected.entry(places.clone()).or_insert(empty);
+                if places.len() == field.depth() {
+                    *is_seen = true;
+                    *part = Part::Whole;
+                } else if places.len() + 1 == field.depth()
+                    && let Some((list, last)) = node.value().zip(field.last())
+                    && let Some((index, item)) = marks::scalar_item(list, &last)
+                {
+                    *is_seen = true;
+                    if let Part::Items(items) = part {
+                        items.insert(index, item);
+                    }
+                }
+            }
+        }
+        selected
     }
 
     fn add_to_page(&mut self, row: ReadRow) {
@@ -172,4 +191,8 @@ impl Rows {
             }
         }
     }
+}
+
+fn inner_row(node: BagNode<'_>, depth: u16) -> ReadRow {
+    row(&node, depth, node.label().to_string(), View::Cached)
 }
