@@ -312,10 +312,13 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             });
         }
         let list = b.value(scope);
-        let mut items = list.as_list().unwrap_or_default().iter();
+        let mut items = list.as_list().unwrap_or_default().iter().enumerate();
         let mut own = Value::Null;
-        let is_found = items.any(|item| {
-            own = a.as_type_of(item, scope);
+        let is_found = items.any(|(index, item)| {
+            // Only the value of a numeric literal depends on the item.
+            if index == 0 || matches!(a, Expression::Number(_)) {
+                own = a.as_type_of(item, scope);
+            }
             equal(&own, item)
         });
         if !is_found {

@@ -16,7 +16,7 @@ pub use claims::ClaimCondition;
 use dhlrs_bag::{Attributes, BagNode, Timestamp, Value, marks};
 use dhlrs_path::Step;
 use field_path::{FieldPath, as_list};
-pub use lookup::{FieldTest, RecordField, value_order};
+pub use lookup::{Conditions, FieldTest, RecordField, value_order};
 use mismatch::Mismatch;
 pub use order::SortOrder;
 
@@ -143,6 +143,12 @@ impl Formula {
             .expressions
             .iter()
             .all(|test| test.is_true(&scope))
+    }
+
+    /// Records the fields that a record has, without an evaluation. Returns whether each field has been seen so far.
+    pub fn look_for_fields(&mut self, record: BagNode<'_>) -> bool {
+        self.enter(record);
+        self.fields.iter().all(|field| field.is_seen)
     }
 
     /// Replaces `values` by the sort values of the record.

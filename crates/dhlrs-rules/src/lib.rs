@@ -92,8 +92,8 @@ pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot,
 pub use fact_type::{FactField, FactType, FieldKind, Origin, Source};
 #[doc(hidden)]
 pub use formula::{
-    CheckedRecord, ClaimCondition, FieldTest, Formula, FormulaNote, RecordCheck, RecordField,
-    SortOrder, value_order,
+    CheckedRecord, ClaimCondition, Conditions, FieldTest, Formula, FormulaNote, RecordCheck,
+    RecordField, SortOrder, value_order,
 };
 pub use function_options::FunctionOptions;
 pub use functions::Functions;

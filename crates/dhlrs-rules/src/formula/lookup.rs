@@ -5,6 +5,7 @@ use std::slice;
 
 use dhlrs_bag::{BagNode, Value};
 
+use super::mismatch::are_comparable;
 use super::{Formula, InRecord, Named};
 use crate::expression::Expression;
 use crate::parser::formulas::LABEL;
@@ -22,8 +23,16 @@ pub struct RecordField {
     is_folded: bool,
 }
 
-/// A comparison of a field with a constant. Every record that satisfies the whole formula also satisfies this
-/// comparison.
+/// The conditions that every record satisfies if it satisfies a formula. The parser's nesting limit bounds their depth.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Conditions {
+    pub tests: Vec<FieldTest>,
+    /// For each `in`, `or` and `starts_with`: the alternatives, of which a record satisfies at least one.
+    pub choices: Vec<Vec<Self>>,
+}
+
+/// A comparison of a field with a constant.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct FieldTest {
@@ -54,30 +63,14 @@ impl Formula {
         self.expressions.iter().any(|whole| whole.any(&is_now))
     }
 
-    /// Returns the comparisons that every matching record must satisfy. `any_node` only provides a context for
-    /// evaluating constants, and is never read.
-    pub fn field_tests(&self, any_node: BagNode<'_>) -> Vec<FieldTest> {
+    /// Returns the conditions of a filter, with at most `alternatives_max` alternatives in all. `any_node` only provides
+    /// a context for evaluating constants, and is never read.
+    pub fn conditions(&self, any_node: BagNode<'_>, mut alternatives_max: usize) -> Conditions {
         let scope = InRecord {
             formula: self,
             record: any_node,
         };
-        let mut tests = Vec::new();
-        let mut open = Vec::from_iter(self.expressions.iter().rev());
-        while let Some(expression) = open.pop() {
-            match expression {
-                Expression::All(parts) => open.extend(parts.iter().rev()),
-                Expression::Compare(comparison, sides) => {
-                    let [left, right] = &**sides;
-                    tests.extend(scope.field_test(left, *comparison, right));
-                    tests.extend(scope.field_test(right, mirrored(*comparison), left));
-                }
-                _ => {
-                    let truth = Expression::Value(true.into());
-                    tests.extend(scope.field_test(expression, Comparison::Equal, &truth));
-                }
-            }
-        }
-        tests
+        scope.conditions(&self.expressions, &mut alternatives_max)
     }
 
     fn field_name(&self, expression: &Expression) -> Option<&str> {
@@ -93,7 +86,101 @@ impl Formula {
     }
 }
 
+impl Conditions {
+    /// Returns the tests of all alternatives.
+    pub fn nested_tests(&self) -> Vec<&FieldTest> {
+        let alternatives = self.choices.iter().flatten();
+        alternatives
+            .flat_map(|own| own.tests.iter().chain(own.nested_tests()))
+            .collect()
+    }
+
+    fn of_tests(tests: impl IntoIterator<Item = FieldTest>) -> Self {
+        Self {
+            tests: tests.into_iter().collect(),
+            choices: Vec::new(),
+        }
+    }
+}
+
 impl InRecord<'_> {
+    /// `room` is the number of alternatives that may still be added.
+    fn conditions(&self, expressions: &[Expression], room: &mut usize) -> Conditions {
+        let mut tests = Vec::new();
+        let mut choices = Vec::new();
+        let mut open = Vec::from_iter(expressions.iter().rev());
+        while let Some(expression) = open.pop() {
+            match expression {
+                Expression::All(parts) => open.extend(parts.iter().rev()),
+                Expression::Any(parts) => choices.extend(self.any_of(parts, room)),
+                Expression::Compare(Comparison::In, sides) => {
+                    choices.extend(self.items_of(sides, room));
+                }
+                Expression::Call(Builtin::StartsWith, arguments) => {
+                    choices.extend(self.prefix_of(arguments, room));
+                }
+                Expression::Compare(comparison, sides) => {
+                    let [left, right] = &**sides;
+                    tests.extend(self.field_test(left, *comparison, right));
+                    tests.extend(self.field_test(right, mirrored(*comparison), left));
+                }
+                _ => {
+                    let truth = Expression::Value(true.into());
+                    tests.extend(self.field_test(expression, Comparison::Equal, &truth));
+                }
+            }
+        }
+        Conditions { tests, choices }
+    }
+
+    fn any_of(&self, parts: &[Expression], room: &mut usize) -> Option<Vec<Conditions>> {
+        *room = room.checked_sub(parts.len())?;
+        let alternative = |part| {
+            let own = self.conditions(slice::from_ref(part), room);
+            (!own.tests.is_empty() || !own.choices.is_empty()).then_some(own)
+        };
+        parts.iter().map(alternative).collect()
+    }
+
+    fn items_of(
+        &self,
+        [field, list]: &[Expression; 2],
+        room: &mut usize,
+    ) -> Option<Vec<Conditions>> {
+        self.formula.field_name(field)?;
+        let equals = |item: &Expression| {
+            let test = self.field_test(field, Comparison::Equal, item)?;
+            Some(Conditions::of_tests([test]))
+        };
+        if let Expression::List(items) = list {
+            *room = room.checked_sub(items.len())?;
+            return items.iter().map(equals).collect();
+        }
+        let list = self.constant(list)?;
+        let items = list.as_list()?;
+        *room = room.checked_sub(items.len())?;
+        let items = items.iter().cloned().map(Expression::Value);
+        items.map(|item| equals(&item)).collect()
+    }
+
+    fn prefix_of(&self, arguments: &[Expression], room: &mut usize) -> Option<Vec<Conditions>> {
+        let [field, prefix] = arguments else {
+            return None;
+        };
+        let start = self.field_test(field, Comparison::AtLeast, prefix)?;
+        let end = text_after(start.constant[0].as_text()?).and_then(|end| {
+            self.field_test(field, Comparison::Less, &Expression::Value(end.into()))
+        });
+        *room = room.checked_sub(1)?;
+        Some(vec![Conditions::of_tests([start].into_iter().chain(end))])
+    }
+
+    /// Evaluates an expression that reads no field.
+    fn constant(&self, expression: &Expression) -> Option<Value> {
+        let has_field = expression.any(&|part| matches!(part, Expression::Field(_)));
+        (!has_field).then(|| expression.value(self))
+    }
+
     fn field_test(
         &self,
         field: &Expression,
@@ -101,12 +188,10 @@ impl InRecord<'_> {
         other: &Expression,
     ) -> Option<FieldTest> {
         let field = self.formula.field_name(field)?;
-        if matches!(comparison, Comparison::Unequal | Comparison::In)
-            || other.any(&|part| matches!(part, Expression::Field(_)))
-        {
+        if comparison == Comparison::Unequal {
             return None;
         }
-        let mut constant = [other.value(self), other.exact_value(self)];
+        let mut constant = [self.constant(other)?, other.exact_value(self)];
         constant.sort_by(value_order);
         Some(FieldTest {
             field: field.to_owned(),
@@ -114,6 +199,14 @@ impl InRecord<'_> {
             constant,
         })
     }
+}
+
+/// Returns the least string that follows all strings with this prefix. `None`: no string follows them.
+fn text_after(prefix: &str) -> Option<String> {
+    let mut text = prefix.trim_end_matches(char::MAX).to_owned();
+    let last = text.pop()?;
+    text.extend((last..=char::MAX).nth(1));
+    Some(text)
 }
 
 const fn mirrored(comparison: Comparison) -> Comparison {
@@ -129,6 +222,16 @@ const fn mirrored(comparison: Comparison) -> Comparison {
 impl FieldTest {
     pub fn is_equality(&self) -> bool {
         self.comparison == Comparison::Equal
+    }
+
+    /// Whether the test is `$label == CONSTANT`.
+    pub fn is_label_lookup(&self) -> bool {
+        self.is_equality() && self.field == LABEL
+    }
+
+    /// Whether the test has no type mismatch for any value of this value's type.
+    pub fn accepts_type_of(&self, value: &Value) -> bool {
+        value.as_list().is_none() && are_comparable(value, &self.constant[0])
     }
 
     /// Returns whether a value sorts before, within or after the range of values that may pass the test, in
@@ -165,6 +268,20 @@ impl RecordField {
             return Builtin::Fold.call(&[value]);
         }
         value
+    }
+
+    /// Whether [`value`](Self::value) may return Null in place of a value that a formula cannot use.
+    pub fn hides_mismatch(&mut self, record: BagNode<'_>) -> bool {
+        self.field.computed.take();
+        let node = self.field.path.node(record);
+        let is_bag = node.is_some_and(|node| node.is_bag());
+        self.field.value(record).is_some_and(|value| {
+            if value.is_null() {
+                is_bag && self.field.path.attribute.is_none()
+            } else {
+                self.is_folded && value.as_text().is_none()
+            }
+        })
     }
 
     /// Whether a resolver without a cached value provides the field.

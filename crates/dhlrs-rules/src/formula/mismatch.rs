@@ -181,7 +181,7 @@ impl<'a> Mismatch<'a> {
     }
 }
 
-fn are_comparable(a: &Value, b: &Value) -> bool {
+pub(super) fn are_comparable(a: &Value, b: &Value) -> bool {
     discriminant(a) == discriminant(b)
         || a.is_null()
         || b.is_null()

@@ -15,6 +15,7 @@ mod records;
 mod rows;
 mod scan;
 mod touched;
+mod union;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -275,6 +276,7 @@ impl Searches {
         indexes.retain(|index| index.unresolved == 0);
         Shortcuts {
             indexes,
+            finds_labels: records::bag_of(&asked.search.pattern).is_some(),
             matches: asked.token.and_then(|token| self.live.matches(token)),
         }
     }

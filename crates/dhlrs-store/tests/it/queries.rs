@@ -5,9 +5,10 @@ mod law;
 mod oracle;
 
 use asker::{Asker, index, search};
+use dhlrs_bag::{List, Value};
 use dhlrs_store::Input;
 use dhlrs_store::{IndexedField, RequestId};
-use dhlrs_wire::{RefusalKind, Request, Search};
+use dhlrs_wire::{RefusalKind, Request, Search, Searched};
 
 use crate::bench::{Bench, set};
 
@@ -21,6 +22,85 @@ fn birds(count: i64, indexed: &[&str]) -> (Bench, Asker) {
         bench.write(edits.collect()).unwrap();
     }
     (bench, Asker::default())
+}
+
+fn labels(found: &Searched) -> String {
+    let rows = found.page.rows.iter();
+    Vec::from_iter(rows.filter_map(|row| row.name.strip_prefix("birds."))).join(" ")
+}
+
+#[test]
+fn lists_alternatives_prefixes_and_labels_need_no_scan() {
+    let (mut bench, mut asker) = birds(3_000, &["ring", "name"]);
+    let names = (0..3_000).map(|n| set(&format!("birds.{n}.name"), format!("n{n}")));
+    bench.write(names.collect()).unwrap();
+    for (filter, sort, wanted) in [
+        ("ring in [2100, 2800, 2100, 5000]", None, "2100 2800"),
+        (r#"ring == 2800 or name == "n2100""#, None, "2100 2800"),
+        ("ring > 2998 or ring < 1", Some("-ring"), "2999 0"),
+        (r#"starts_with(name, "n2800")"#, None, "2800"),
+        (
+            r#"starts_with(name, "n2")"#,
+            Some("name"),
+            "2 20 200 2000 2001",
+        ),
+        (r#"$label in ["2800", "2100", "none"]"#, None, "2100 2800"),
+        (r#"$label == "2800" or ring == 2100"#, None, "2100 2800"),
+    ] {
+        let request = Request::Search(Box::new(search("birds.*", filter, sort)));
+        let id = asker.send(&mut bench.store, request);
+        assert!(asker.work.is_empty(), "{filter}");
+        assert_eq!(
+            labels(&asker.result(&mut bench.store, id)),
+            wanted,
+            "{filter}"
+        );
+    }
+}
+
+#[test]
+fn a_label_needs_no_index_and_keeps_the_note_on_an_unknown_field() {
+    let (mut bench, mut asker) = birds(3_000, &[]);
+    bench.set("birds.2800.age", 1);
+    let store = &mut bench.store;
+    let own = search("birds.*", r#"$label == "2100""#, None);
+    let id = asker.send(store, Request::Search(Box::new(own)));
+    assert!(asker.work.is_empty());
+    assert_eq!(labels(&asker.result(store, id)), "2100");
+    for (field, notes) in [("age", 0), ("aeg", 1)] {
+        let filter = format!(r#"$label == "7" and {field} == 1"#);
+        assert_eq!(
+            asker
+                .find(store, &search("birds.*", &filter, None))
+                .notes
+                .len(),
+            notes
+        );
+    }
+}
+
+#[test]
+fn a_long_list_is_looked_up_in_another_thread() {
+    let (mut bench, mut asker) = birds(10_100, &["ring"]);
+    let mut search = search("birds.*", "true", None);
+    let rings = (0..4_096).map(|n| Value::Int(10_099 + n)).collect();
+    let rings = Value::List(List::new(rings).unwrap());
+    search.arguments.insert("rings".parse().unwrap(), rings);
+    // A scan would need more steps than a query has.
+    search.filter = Some(["ring in $rings"; 8].join(" and "));
+    let id = asker.send(&mut bench.store, Request::Search(Box::new(search)));
+    assert_eq!(asker.work.len(), 1);
+    assert_eq!(labels(&asker.result(&mut bench.store, id)), "10099");
+}
+
+#[test]
+fn an_index_of_fold_does_not_hide_a_number_from_a_list() {
+    let (mut bench, mut asker) = birds(9, &["fold(name)"]);
+    let search = search("birds.*", r#"fold(name) in ["emu"]"#, None);
+    for (name, notes) in [(Value::Int(4), 1), ("Kea".into(), 0)] {
+        bench.set("birds.4.name", name);
+        assert_eq!(asker.find(&mut bench.store, &search).notes.len(), notes);
+    }
 }
 
 #[test]
@@ -99,7 +179,7 @@ fn an_index_of_fold_serves_conditions_and_sorts() {
 #[test]
 fn a_slow_query_names_its_index_once() {
     let (mut bench, mut asker) = birds(10_100, &[]);
-    for filter in ["rnig == 1", "ring == 1", "ring == 2"] {
+    for filter in ["rnig == 1", "ring in [1, 2]", "ring == 2"] {
         asker.find(&mut bench.store, &search("birds.*", filter, None));
     }
     assert_eq!(asker.warnings.len(), 1);

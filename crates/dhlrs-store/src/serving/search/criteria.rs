@@ -1,7 +1,7 @@
 //! The filter and the sort of a search, with counters for their evaluation cost.
 
 use dhlrs_bag::{BagNode, Timestamp, Tree, Value};
-use dhlrs_rules::{FieldTest, Formula};
+use dhlrs_rules::{Conditions, Formula};
 use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};
 
 use super::lazy_fields::LazyFields;
@@ -10,6 +10,10 @@ use super::order::cut_text;
 /// The work limit of one formula: the number of records times the number of the formula's parts, plus extra for long
 /// strings and lists.
 const FORMULA_STEPS_MAX: u64 = 1 << 28;
+/// The maximum number of items of `in`, operands of `or` and prefixes that one search looks up.
+const LOOKUPS_MAX: u64 = 8_192;
+/// The cost of one lookup, in steps.
+const LOOKUP_STEPS: u64 = 16;
 /// The maximum size in bytes of the sort values of one record. Together with the record's path, the values fit into a
 /// cursor.
 const SORT_BYTES_MAX: usize = 2 << 10;
@@ -97,11 +101,27 @@ impl Criteria {
             .fold(self.visits, u64::max)
     }
 
-    pub(super) fn field_tests(&self, tree: &Tree) -> Vec<FieldTest> {
+    pub(super) fn conditions(&self, tree: &Tree) -> Conditions {
+        let lookups_max = LOOKUPS_MAX.min(self.steps_max / LOOKUP_STEPS) as usize;
         self.filter
             .as_ref()
-            .map(|filter| filter.field_tests(tree.root()))
+            .map(|filter| filter.conditions(tree.root(), lookups_max))
             .unwrap_or_default()
+    }
+
+    /// Looks at records until each field of the filter has been seen, so that only a field that all of them lack stays unknown.
+    pub(super) fn look_for_fields<'a>(
+        &mut self,
+        records: impl Iterator<Item = BagNode<'a>>,
+    ) -> Result<(), Refusal> {
+        let Some(filter) = &mut self.filter else {
+            return Ok(());
+        };
+        let mut searched = records.take_while(|record| !filter.look_for_fields(*record));
+        if searched.nth(self.steps_max as usize).is_some() {
+            return Err(self.too_long());
+        }
+        Ok(())
     }
 
     pub(super) fn admits(&mut self, record: BagNode<'_>) -> Result<bool, Refusal> {

@@ -32,6 +32,8 @@ pub(super) struct Index {
     pub(super) entries: Entries,
     /// The number of records whose field has a resolver and no cached value. The index would skip them.
     pub(super) unresolved: usize,
+    /// The number of records whose entry is null because their field has a value that a formula cannot use.
+    mismatches: usize,
 }
 
 impl IndexedField {
@@ -76,8 +78,10 @@ impl Index {
         let mut field = RecordField::new(&declared.field);
         let bag = tree.node(&declared.pattern.literal_prefix());
         let mut unresolved = 0;
+        let mut mismatches = 0;
         let entries = bag.iter().flat_map(BagNode::children).map(|record| {
             unresolved += usize::from(field.is_unresolved(record));
+            mismatches += usize::from(field.hides_mismatch(record));
             entry(&mut field, record)
         });
         let entries = Entries::new(entries.collect());
@@ -85,6 +89,7 @@ impl Index {
             declared,
             entries,
             unresolved,
+            mismatches,
         }
     }
 
@@ -111,6 +116,10 @@ impl Index {
                 records.map(|record| record.is_some_and(|record| field.is_unresolved(record)));
             self.unresolved += usize::from(is_unresolved);
             self.unresolved = self.unresolved.saturating_sub(was_unresolved.into());
+            let [was_mismatch, is_mismatch] =
+                records.map(|record| record.is_some_and(|record| field.hides_mismatch(record)));
+            self.mismatches += usize::from(is_mismatch);
+            self.mismatches = self.mismatches.saturating_sub(was_mismatch.into());
             let [old, new] = records.map(|record| Some(entry(&mut field, record?)));
             if matches!((&old, &new), (Some(old), Some(new)) if old.value == new.value) {
                 continue;
@@ -137,6 +146,24 @@ impl Index {
             test.constant.iter_mut().for_each(cut_text);
             let span = span.unwrap_or_else(|| self.entries.all());
             Some(self.entries.narrow(&span, |value| test.locate(value)))
+        })
+    }
+
+    /// Returns the entries with the least and the greatest value, apart from null. Values are ordered by type, so these
+    /// two reveal whether all values have one type.
+    pub(super) fn ends(&self) -> impl Iterator<Item = &Entry> + Clone {
+        let all = self.entries.all();
+        let first = self.entries.partition(&all, |entry| entry.value.is_null());
+        let least = self.entries.iter(&(first..all.end)).next();
+        least.into_iter().chain(self.entries.iter(&all).next_back())
+    }
+
+    /// Whether no record has a type mismatch in those of the tests that concern the indexed field.
+    pub(super) fn fits<'t>(&self, tests: impl Iterator<Item = &'t FieldTest>) -> bool {
+        let ends = self.ends();
+        let mut own = tests.filter(|test| test.field == self.declared.field);
+        own.all(|test| {
+            self.mismatches == 0 && ends.clone().all(|end| test.accepts_type_of(&end.value))
         })
     }
 

@@ -2,9 +2,10 @@
 //! affects only the cost.
 
 use std::ops::Range;
+use std::slice;
 
 use dhlrs_bag::{BagNode, Label, marks};
-use dhlrs_rules::{FieldTest, SortOrder};
+use dhlrs_rules::{Conditions, FieldTest, SortOrder};
 use dhlrs_wire::Refusal;
 
 use super::criteria::Criteria;
@@ -14,6 +15,7 @@ use super::index::entries::Span;
 use super::index::walk::SortedWalk;
 use super::order::{Leaders, Ranked};
 use super::records::Records;
+use super::union::{Lookups, Union};
 
 /// Up to this many candidates are cheap in any order. A larger set is worthwhile only if it contains at most half of
 /// the records.
@@ -23,6 +25,8 @@ const FEW_CANDIDATES_MAX: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct Shortcuts {
     pub(super) indexes: Vec<Index>,
+    /// Whether a label identifies a record.
+    pub(super) finds_labels: bool,
     /// The labels of all matches of a live query, and of some other records. `None`: the matches are not known.
     pub(super) matches: Option<Vec<Label>>,
 }
@@ -33,19 +37,24 @@ pub(super) struct Plan<'a> {
     candidates: Option<(Candidates<'a>, usize)>,
     /// The index on the first key of the sort, and the span of that index that contains all matches.
     sorted: Option<(&'a Index, Span)>,
+    /// The index whose range, not a union, would give the candidates.
+    sampled: Option<&'a Index>,
+    /// Whether the plan gives the notes of a scan: it is one, or uses a union in place of one.
+    pub(super) notes_as_scan: bool,
     is_descending: bool,
 }
 
 enum Candidates<'a> {
     Known(&'a [Label]),
     Indexed(&'a Index, Span),
+    Union(Union<'a>),
 }
 
 impl<'a> Plan<'a> {
     pub(super) fn new(
         records: &'a Records<'a>,
         shortcuts: &'a Shortcuts,
-        tests: &[FieldTest],
+        conditions: &Conditions,
         sort_field: Option<&str>,
         is_descending: bool,
     ) -> Self {
@@ -55,7 +64,7 @@ impl<'a> Plan<'a> {
         let mut sorted = None;
         for index in &shortcuts.indexes {
             debug_assert_eq!(index.entries.len(), records.len());
-            let span = index.span_of(tests);
+            let span = index.span_of(&conditions.tests);
             if sort_field == Some(&index.declared.field) {
                 sorted = Some((index, span.clone().unwrap_or_else(|| index.entries.all())));
             }
@@ -67,11 +76,55 @@ impl<'a> Plan<'a> {
         let fewest = choices.into_iter().min_by_key(|(_, size)| *size);
         let candidates =
             fewest.filter(|(_, size)| *size <= FEW_CANDIDATES_MAX.max(records.len() / 2));
-        Self {
+        let sampled = match candidates {
+            Some((Candidates::Indexed(index, _), _)) => Some(index),
+            _ => None,
+        };
+        let mut plan = Self {
             records,
+            notes_as_scan: candidates.is_none() && sorted.is_none(),
             candidates,
             sorted,
+            sampled,
             is_descending,
+        };
+        plan.narrow(shortcuts, conditions);
+        plan
+    }
+
+    /// Uses unions where they exclude further records.
+    fn narrow(&mut self, shortcuts: &'a Shortcuts, conditions: &Conditions) {
+        let nested = conditions.nested_tests();
+        let tests = || conditions.tests.iter().chain(nested.iter().copied());
+        let indexes = &shortcuts.indexes[..];
+        let labels = || tests().filter(|test| test.is_label_lookup());
+        if conditions.choices.is_empty() && labels().next().is_none() {
+            return;
+        }
+        let takes_text = |test: &FieldTest| test.accepts_type_of(&"".into());
+        // Only a scan tells which records have a type mismatch.
+        if !labels().all(takes_text) || !indexes.iter().all(|index| index.fits(tests())) {
+            return;
+        }
+        if let Some((index, span)) = &mut self.sorted {
+            let lookups = Lookups {
+                indexes: slice::from_ref(*index),
+                records: None,
+            };
+            if let Some(union) = lookups.union(conditions) {
+                *span = union.narrow(span);
+            }
+        }
+        let records = shortcuts.finds_labels.then_some(self.records);
+        if let Some(union) = (Lookups { indexes, records }).union(conditions)
+            && union.size <= FEW_CANDIDATES_MAX.max(union.size_max(self.records.len()))
+            && self
+                .candidates
+                .as_ref()
+                .is_none_or(|(_, size)| union.size < *size)
+        {
+            let size = union.size;
+            self.candidates = Some((Candidates::Union(union), size));
         }
     }
 
@@ -87,21 +140,26 @@ impl<'a> Plan<'a> {
         wanted: usize,
     ) -> Result<Vec<Ranked<'a>>, Refusal> {
         let visits_max = self.ordered_visits_max(places.len(), wanted);
-        let mut records = self
-            .records
-            .between(places.clone(), self.is_descending)
-            .take(visits_max);
+        let walked = self.records.between(places.clone(), self.is_descending);
         let mut found = Vec::new();
-        while found.len() < wanted
-            && let Some(record) = records.next()
-        {
-            found.extend(criteria.admits(record)?.then(|| (record, Vec::new())));
-        }
+        fill(&mut found, wanted, criteria, walked.take(visits_max))?;
         if found.len() == wanted || places.len() <= visits_max {
             return Ok(found);
         }
+        if let Some((Candidates::Union(union), _)) = &self.candidates {
+            let mut placed = self.records_of(union, criteria)?;
+            let rest = if self.is_descending {
+                placed.reverse();
+                places.start..places.end - visits_max
+            } else {
+                places.start + visits_max..places.end
+            };
+            let placed = placed.into_iter().filter(|(place, _)| rest.contains(place));
+            fill(&mut found, wanted, criteria, placed.map(|(_, own)| own))?;
+            return Ok(found);
+        }
         let mut matches = Vec::new();
-        for record in self.candidates() {
+        for record in self.candidates(criteria)? {
             matches.extend(criteria.admits(record)?.then_some(record));
         }
         let place = |record: &BagNode<'_>| marks::index_of(*record) as usize;
@@ -132,7 +190,7 @@ impl<'a> Plan<'a> {
         }
         let mut leaders = Leaders::new(wanted, order.clone(), self.is_descending, cursor.cloned());
         let mut values = Vec::new();
-        for record in self.candidates() {
+        for record in self.candidates(criteria)? {
             if criteria.admits(record)? {
                 criteria.rank(record, &mut values)?;
                 leaders.offer(record, &values);
@@ -145,25 +203,16 @@ impl<'a> Plan<'a> {
         match criteria.filter {
             None => Ok(self.records.len() as u64),
             Some(_) => self
-                .candidates()
+                .candidates(criteria)?
                 .map(|record| criteria.admits(record).map(u64::from))
                 .sum(),
         }
     }
 
-    /// Returns the records with the least and the greatest value in the index of the candidates, apart from null.
+    /// Returns the records that reveal a type mismatch outside the range of an index.
     pub(super) fn samples(&self) -> impl Iterator<Item = BagNode<'a>> {
-        let mut ends = [None; 2];
-        if let Some((Candidates::Indexed(Index { entries, .. }, _), _)) = &self.candidates {
-            let all = entries.all();
-            let first = entries.partition(&all, |entry| entry.value.is_null());
-            ends = [
-                entries.iter(&(first..all.end)).next(),
-                entries.iter(&all).next_back(),
-            ];
-        }
-        ends.into_iter()
-            .filter_map(|entry| self.records.child(&entry?.label))
+        let ends = self.sampled.into_iter().flat_map(Index::ends);
+        ends.filter_map(|entry| self.records.child(&entry.label))
     }
 
     /// Finds the first matches by walking the sort's index. `None`: the sort has no index, or visiting the candidates
@@ -218,9 +267,12 @@ impl<'a> Plan<'a> {
         }
     }
 
-    fn candidates(&self) -> Box<dyn Iterator<Item = BagNode<'a>> + '_> {
+    fn candidates<'s>(
+        &'s self,
+        criteria: &Criteria,
+    ) -> Result<Box<dyn Iterator<Item = BagNode<'a>> + 's>, Refusal> {
         let record = |label: &Label| self.records.child(label);
-        match &self.candidates {
+        Ok(match &self.candidates {
             None => self.records.all(),
             Some((Candidates::Known(labels), _)) => Box::new(labels.iter().filter_map(record)),
             Some((Candidates::Indexed(index, span), _)) => Box::new(
@@ -230,6 +282,37 @@ impl<'a> Plan<'a> {
                     .map(|entry| &entry.label)
                     .filter_map(record),
             ),
-        }
+            Some((Candidates::Union(union), _)) => {
+                let placed = self.records_of(union, criteria)?;
+                Box::new(placed.into_iter().map(|(_, own)| own))
+            }
+        })
     }
+
+    /// Ordering the records of a union is work that `criteria` does not count.
+    fn records_of(
+        &self,
+        union: &Union<'a>,
+        criteria: &Criteria,
+    ) -> Result<Vec<(usize, BagNode<'a>)>, Refusal> {
+        if union.size as u64 > criteria.steps_max {
+            return Err(criteria.too_long());
+        }
+        Ok(union.records(self.records))
+    }
+}
+
+/// Adds matches until there are `wanted` of them.
+fn fill<'a>(
+    found: &mut Vec<Ranked<'a>>,
+    wanted: usize,
+    criteria: &mut Criteria,
+    mut records: impl Iterator<Item = BagNode<'a>>,
+) -> Result<(), Refusal> {
+    while found.len() < wanted
+        && let Some(record) = records.next()
+    {
+        found.extend(criteria.admits(record)?.then(|| (record, Vec::new())));
+    }
+    Ok(())
 }

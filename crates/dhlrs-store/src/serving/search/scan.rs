@@ -1,7 +1,7 @@
 //! One search on one tree.
 
 use dhlrs_bag::{Timestamp, Tree, marks};
-use dhlrs_rules::{FieldTest, Formula};
+use dhlrs_rules::{Conditions, Formula};
 use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};
 
 use super::criteria::{Criteria, regexes_in};
@@ -45,7 +45,10 @@ pub(super) fn run_quickly(
     search: &Search,
     now: Timestamp,
 ) -> Option<Outcome> {
-    let has_shortcuts = !shortcuts.indexes.is_empty() || shortcuts.matches.is_some();
+    let names_label = search.filter.iter().any(|text| text.contains("$label"));
+    let has_shortcuts = !shortcuts.indexes.is_empty()
+        || shortcuts.matches.is_some()
+        || shortcuts.finds_labels && names_label;
     // Resuming from a cursor in tree order may require a walk over all records.
     if !has_shortcuts || regexes_in(search) > 0 || search.sort.is_none() && search.after.is_some() {
         return None;
@@ -78,12 +81,12 @@ fn find(
         .map(|text| Cursor::parse(search, text))
         .transpose()?;
     let records = Records::at(tree, &search.pattern);
-    let tests = criteria.field_tests(tree);
+    let conditions = criteria.conditions(tree);
     let sort_field = criteria.sort.as_ref().and_then(Formula::first_field);
     let plan = Plan::new(
         &records,
         shortcuts,
-        &tests,
+        &conditions,
         sort_field,
         search.is_descending,
     );
@@ -144,8 +147,11 @@ fn find(
     let after = last
         .map(|(record, values)| Cursor::after(search, tree, &records, record, values))
         .transpose()?;
-    let has_seen_all = plan.is_scan()
+    let has_seen_all = plan.notes_as_scan
         && (search.counts || search.sort.is_some() || search.after.is_none() && after.is_none());
+    if has_seen_all && !plan.is_scan() && (limit > 0 || search.counts) {
+        criteria.look_for_fields(records.all())?;
+    }
     let notes = notes::of(search, &criteria, &rows, has_seen_all);
     if search.purpose == SearchPurpose::Removal {
         // With a misspelt field or a type mismatch, `!=` matches every record. Only the first search of a removal counts.
@@ -177,7 +183,7 @@ fn find(
         notes,
         extent,
         unindexed_field: wants_index
-            .then(|| unindexed_field(&criteria, &tests, shortcuts))
+            .then(|| unindexed_field(&criteria, &conditions, shortcuts))
             .flatten(),
     })
 }
@@ -185,14 +191,15 @@ fn find(
 /// Returns the field whose index would probably help most.
 fn unindexed_field(
     criteria: &Criteria,
-    tests: &[FieldTest],
+    conditions: &Conditions,
     shortcuts: &Shortcuts,
 ) -> Option<String> {
+    let nested = conditions.nested_tests();
     let tested = |is_equality| {
-        let tests = tests
-            .iter()
-            .filter(move |test| test.is_equality() == is_equality);
-        tests.map(|test| test.field.as_str())
+        let tests = conditions.tests.iter().chain(nested.iter().copied());
+        tests
+            .filter(move |test| test.is_equality() == is_equality && !test.is_label_lookup())
+            .map(|test| test.field.as_str())
     };
     let sorted = criteria.sort.as_ref().and_then(Formula::first_field);
     let mut fields = tested(true).chain(sorted).chain(tested(false));

@@ -9,7 +9,7 @@ use dhlrs_store::{Derived, RequestId, Store, StrongInput, StrongOutput};
 use dhlrs_wire::{LiveSearch, Reply, Request, Searched};
 
 use super::asker::{Asker, index};
-use super::oracle::{FIELDS, Query, any_value, lines};
+use super::oracle::{FIELDS, Palette, Query, lines};
 use crate::bench::{Bench, config, intent, local, path, resolvers, set};
 use crate::mesh::Mesh;
 
@@ -138,6 +138,7 @@ fn holds_in_a_leader_that_rolls_back_and_a_follower_that_installs_checkpoints() 
 struct Law {
     seed: u64,
     random: Random,
+    palette: Palette,
     asker: Asker,
     followers: Vec<Follower>,
 }
@@ -156,6 +157,9 @@ impl Law {
         Self {
             seed,
             random: Random::new(seed),
+            palette: Palette {
+                is_typed: seed % 4 != 0,
+            },
             asker: Asker::default(),
             followers: Vec::new(),
         }
@@ -164,7 +168,7 @@ impl Law {
     fn check(&mut self, store: &mut Store) {
         let (asker, seed) = (&mut self.asker, self.seed);
         while self.followers.len() < 12 {
-            let query = Query::draw(&mut self.random);
+            let query = Query::draw(&mut self.random, self.palette);
             let live = asker.watch(store, query.search.clone());
             self.followers.push(Follower {
                 query,
@@ -192,8 +196,13 @@ impl Law {
                 follower.last.as_ref().unwrap(),
             );
         }
-        for _ in 0..3 {
-            assert_pages(seed, asker, store, Query::draw(&mut self.random));
+        for _ in 0..6 {
+            assert_pages(
+                seed,
+                asker,
+                store,
+                Query::draw(&mut self.random, self.palette),
+            );
         }
         let ended = self.followers.swap_remove(self.random.below(12));
         asker.step(store, Input::Cancel(RequestId(ended.live.token)));
@@ -213,10 +222,11 @@ impl Law {
     }
 
     fn record(&mut self) -> Branch {
-        let rows = [(0, "x"), (0, "inner"), (1, "y"), (0, "z")].map(|(depth, label)| Row {
+        let rows = [(0, "x", 0), (0, "inner", 1), (1, "y", 1), (0, "z", 3)];
+        let rows = rows.map(|(depth, label, field)| Row {
             depth,
             label: label.parse().unwrap(),
-            value: (label != "inner").then(|| any_value(&mut self.random)),
+            value: (label != "inner").then(|| self.palette.value(&mut self.random, field)),
             attributes: Attributes::new(),
             resolver: None,
         });
@@ -241,11 +251,9 @@ impl Law {
             [(); 2].map(|()| self.random.pick(&["top.a", "top.a", "top.a", "top.b"]));
         let label = self.label();
         let record = path(&format!("{bag}.{label}"));
-        let field = path(&format!(
-            "{record}.{}",
-            self.random.pick(&["x", "inner.y", "z"])
-        ));
-        let value = any_value(&mut self.random);
+        let at = self.random.pick(&[0, 1, 3]);
+        let field = path(&format!("{record}.{}", FIELDS[at]));
+        let value = self.palette.value(&mut self.random, at);
         let mark = |path, name: &str, value: Value| Edit::SetAttributes {
             path,
             attributes: [(name.parse().unwrap(), value)].into_iter().collect(),
@@ -258,7 +266,7 @@ impl Law {
             0..35 => Edit::set(field, value),
             35..48 => Edit::set(record, self.record()),
             48..50 => Edit::set(record, value),
-            50..60 => mark(record, "tag", value),
+            50..60 => mark(record, "tag", self.palette.value(&mut self.random, 2)),
             60..64 => mark(
                 record,
                 "_pos",
@@ -299,7 +307,8 @@ impl Law {
         if self.random.chance(30) && !store.undefine(&path(at)) {
             let content: Content = match at {
                 "top.a.2" => self.record().into(),
-                _ => any_value(&mut self.random).into(),
+                "top.a.1.x" => self.palette.value(&mut self.random, 0).into(),
+                _ => self.palette.value(&mut self.random, 1).into(),
             };
             _ = store.define(Derived::new(at, ["unused"], move |_| Ok(content.clone())).unwrap());
         }
@@ -311,6 +320,10 @@ fn assert_pages(seed: u64, asker: &mut Asker, store: &mut Store, mut query: Quer
     for page in 0..4 {
         let found = asker.find(store, &query.search);
         assert_page(seed, store.published(), &query, page, &found);
+        if let Some(scan) = query.as_scan() {
+            let notes = asker.find(store, &scan).notes;
+            assert_eq!(found.notes, notes, "seed {seed}, page {page}: {query:?}");
+        }
         query.search.after = found.after;
         if query.search.after.is_none() {
             break;
@@ -332,7 +345,7 @@ fn assert_page(seed: u64, tree: &Tree, query: &Query, page: usize, found: &Searc
     assert_eq!(
         (Vec::from_iter(rows), found.after.is_some(), found.count),
         (
-            lines(&rest[..limit.min(rest.len())]),
+            lines(&rest[..limit.min(rest.len())], &query.search.fields),
             limit > 0 && rest.len() > limit,
             query.search.counts.then_some(all.len() as u64)
         ),

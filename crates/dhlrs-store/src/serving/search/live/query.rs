@@ -81,7 +81,7 @@ impl LiveQuery {
         let criteria = criteria.filter(|_| !reads_clock);
         let equality = criteria
             .iter()
-            .flat_map(|criteria| criteria.field_tests(tree))
+            .flat_map(|criteria| criteria.conditions(tree).tests)
             .filter(|test| {
                 test.is_equality() && value_order(&test.constant[0], &test.constant[1]).is_eq()
             });
