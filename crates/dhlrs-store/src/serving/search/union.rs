@@ -11,7 +11,7 @@ use super::index::entries::Span;
 use super::records::Records;
 
 /// The cost of finding a candidate and its position, as the number of alternatives that a scan tests in that time.
-const ORDERING_ALTERNATIVES: usize = 6;
+const ORDERING_ALTERNATIVES: usize = 32;
 
 /// A superset of the records that satisfy some conditions. Its parts may overlap.
 #[derive(Default)]
