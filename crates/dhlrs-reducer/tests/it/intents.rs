@@ -270,11 +270,11 @@ fn a_few_moves_in_wide_bags_are_reported_as_moves() {
         Vec::from_iter((0..240).map(|n| set(&format!("{}.r{n}", ["a", "b"][n % 2]), 0).into()));
     owned.edit_all(&edits).unwrap();
     edit(&mut replica, &edits, 1_000).unwrap();
-    for step in 0..60 {
+    for step in 0..200 {
         edits.clear();
-        for _ in 0..random.between(2, 5) {
+        for _ in 0..random.between(2, 6) {
             // The moves stay near the start, so that they often depend on each other.
-            let [from, to] = [(); 2].map(|()| random.pick(&["a", "b"]));
+            let [from, to] = random.pick(&[["a", "a"], ["a", "a"], ["a", "b"], ["b", "a"]]);
             let child = owned
                 .node(&path(&format!("{from}.#{}", random.below(6))))
                 .unwrap();
