@@ -152,15 +152,20 @@ impl InRecord<'_> {
             let test = self.field_test(field, Comparison::Equal, item)?;
             Some(Conditions::of_tests([test]))
         };
-        if let Expression::List(items) = list {
-            *room = room.checked_sub(items.len())?;
-            return items.iter().map(equals).collect();
-        }
-        let list = self.constant(list)?;
-        let items = list.as_list()?;
+        let items = match list {
+            Expression::List(items) => items.clone(),
+            _ => {
+                let list = self.constant(list)?;
+                let items = list.as_list().filter(|items| items.len() <= *room)?;
+                items.iter().cloned().map(Expression::Value).collect()
+            }
+        };
         *room = room.checked_sub(items.len())?;
-        let items = items.iter().cloned().map(Expression::Value);
-        items.map(|item| equals(&item)).collect()
+        if items.is_empty() {
+            // A choice without alternatives would name no field, and so replace a scan even without an index.
+            return Some(vec![equals(&Expression::Value(Value::Null))?]);
+        }
+        items.iter().map(equals).collect()
     }
 
     fn prefix_of(&self, arguments: &[Expression], room: &mut usize) -> Option<Vec<Conditions>> {
