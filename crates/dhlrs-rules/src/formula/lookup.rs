@@ -30,6 +30,8 @@ pub struct Conditions {
     pub tests: Vec<FieldTest>,
     /// For each `in`, `or` and `starts_with`: the alternatives, of which a record satisfies at least one.
     pub choices: Vec<Vec<Self>>,
+    /// Whether the formula has too many alternatives, so that some choices are left out.
+    pub is_truncated: bool,
 }
 
 /// A comparison of a field with a constant.
@@ -65,12 +67,12 @@ impl Formula {
 
     /// Returns the conditions of a filter, with at most `alternatives_max` alternatives in all. `any_node` only provides
     /// a context for evaluating constants, and is never read.
-    pub fn conditions(&self, any_node: BagNode<'_>, mut alternatives_max: usize) -> Conditions {
+    pub fn conditions(&self, any_node: BagNode<'_>, alternatives_max: usize) -> Conditions {
         let scope = InRecord {
             formula: self,
             record: any_node,
         };
-        scope.conditions(&self.expressions, &mut alternatives_max)
+        scope.conditions(&self.expressions, &mut Some(alternatives_max))
     }
 
     fn field_name(&self, expression: &Expression) -> Option<&str> {
@@ -98,14 +100,14 @@ impl Conditions {
     fn of_tests(tests: impl IntoIterator<Item = FieldTest>) -> Self {
         Self {
             tests: tests.into_iter().collect(),
-            choices: Vec::new(),
+            ..Self::default()
         }
     }
 }
 
 impl InRecord<'_> {
-    /// `room` is the number of alternatives that may still be added.
-    fn conditions(&self, expressions: &[Expression], room: &mut usize) -> Conditions {
+    /// `room` is the number of alternatives that may still be added. `None`: there were too many.
+    fn conditions(&self, expressions: &[Expression], room: &mut Option<usize>) -> Conditions {
         let mut tests = Vec::new();
         let mut choices = Vec::new();
         let mut open = Vec::from_iter(expressions.iter().rev());
@@ -130,11 +132,15 @@ impl InRecord<'_> {
                 }
             }
         }
-        Conditions { tests, choices }
+        Conditions {
+            tests,
+            choices,
+            is_truncated: room.is_none(),
+        }
     }
 
-    fn any_of(&self, parts: &[Expression], room: &mut usize) -> Option<Vec<Conditions>> {
-        *room = room.checked_sub(parts.len())?;
+    fn any_of(&self, parts: &[Expression], room: &mut Option<usize>) -> Option<Vec<Conditions>> {
+        reserve(room, parts.len())?;
         let alternative = |part| {
             let own = self.conditions(slice::from_ref(part), room);
             (!own.tests.is_empty() || !own.choices.is_empty()).then_some(own)
@@ -145,30 +151,36 @@ impl InRecord<'_> {
     fn items_of(
         &self,
         [field, list]: &[Expression; 2],
-        room: &mut usize,
+        room: &mut Option<usize>,
     ) -> Option<Vec<Conditions>> {
         self.formula.field_name(field)?;
         let equals = |item: &Expression| {
             let test = self.field_test(field, Comparison::Equal, item)?;
             Some(Conditions::of_tests([test]))
         };
-        let items = match list {
-            Expression::List(items) => items.clone(),
+        let constant;
+        let (written, values) = match list {
+            Expression::List(items) => (&items[..], &[][..]),
             _ => {
-                let list = self.constant(list)?;
-                let items = list.as_list().filter(|items| items.len() <= *room)?;
-                items.iter().cloned().map(Expression::Value).collect()
+                constant = self.constant(list)?;
+                (&[][..], constant.as_list()?)
             }
         };
-        *room = room.checked_sub(items.len())?;
+        reserve(room, written.len() + values.len())?;
+        let values = values.iter().cloned().map(Expression::Value);
+        let mut items = Vec::from_iter(written.iter().cloned().chain(values));
         if items.is_empty() {
             // A choice without alternatives would name no field, and so replace a scan even without an index.
-            return Some(vec![equals(&Expression::Value(Value::Null))?]);
+            items.push(Expression::Value(Value::Null));
         }
         items.iter().map(equals).collect()
     }
 
-    fn prefix_of(&self, arguments: &[Expression], room: &mut usize) -> Option<Vec<Conditions>> {
+    fn prefix_of(
+        &self,
+        arguments: &[Expression],
+        room: &mut Option<usize>,
+    ) -> Option<Vec<Conditions>> {
         let [field, prefix] = arguments else {
             return None;
         };
@@ -176,7 +188,7 @@ impl InRecord<'_> {
         let end = text_after(start.constant[0].as_text()?).and_then(|end| {
             self.field_test(field, Comparison::Less, &Expression::Value(end.into()))
         });
-        *room = room.checked_sub(1)?;
+        reserve(room, 1)?;
         Some(vec![Conditions::of_tests([start].into_iter().chain(end))])
     }
 
@@ -204,6 +216,11 @@ impl InRecord<'_> {
             constant,
         })
     }
+}
+
+fn reserve(room: &mut Option<usize>, alternatives: usize) -> Option<()> {
+    *room = room.and_then(|room| room.checked_sub(alternatives));
+    room.map(drop)
 }
 
 /// Returns the least string that follows all strings with this prefix. `None`: no string follows them.

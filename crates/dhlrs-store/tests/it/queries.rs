@@ -87,7 +87,7 @@ fn a_long_list_is_looked_up_in_another_thread() {
     let rings = Value::List(List::new(rings).unwrap());
     search.arguments.insert("rings".parse().unwrap(), rings);
     // A scan would need more steps than a query has.
-    search.filter = Some(["ring in $rings"; 8].join(" and "));
+    search.filter = Some("ring in $rings".to_owned() + &", ring + 0 in $rings".repeat(7));
     let id = asker.send(&mut bench.store, Request::Search(Box::new(search)));
     assert_eq!(asker.work.len(), 1);
     assert_eq!(labels(&asker.result(&mut bench.store, id)), "10099");

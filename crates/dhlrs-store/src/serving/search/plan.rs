@@ -98,7 +98,7 @@ impl<'a> Plan<'a> {
         let tests = || conditions.tests.iter().chain(nested.iter().copied());
         let indexes = &shortcuts.indexes[..];
         let labels = || tests().filter(|test| test.is_label_lookup());
-        if conditions.choices.is_empty() && labels().next().is_none() {
+        if conditions.is_truncated || conditions.choices.is_empty() && labels().next().is_none() {
             return;
         }
         let takes_text = |test: &FieldTest| test.accepts_type_of(&"".into());
