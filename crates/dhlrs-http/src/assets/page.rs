@@ -63,6 +63,7 @@ const FILES: &[(&str, &str)] = files![
     "nodes.js",
     "order.js",
     "own-writes.js",
+    "patches.js",
     "paths.js",
     "present-user.js",
     "queries.js",
