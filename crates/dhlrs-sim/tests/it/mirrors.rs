@@ -1,5 +1,6 @@
 //! Mirrors: their content, their traffic, and their refusals.
 
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::{Edit, GuardedEdit, Position, SortField, Value};
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Dice, Happening, Loss, NodeIndex, WireId};
@@ -421,5 +422,70 @@ fn a_mirror_has_the_order_of_its_source_after_any_edits() {
             };
             assert_eq!(rows(edge, "copy"), rows(hub, "s"), "{seed}: {round}");
         }
+    }
+}
+
+/// An edit of the list `top.list`. It may be refused.
+fn list_edit(dice: &mut Dice) -> Edit {
+    let record = |number: u64| {
+        let field = ("n".into(), Document::Scalar(number.cast_signed().into()));
+        Document::Object([field].into_iter().collect())
+    };
+    let list = "top.list".parse().unwrap();
+    let item = format!("top.list.#{}", dice.roll(4)).parse().unwrap();
+    let position = Position::At(dice.roll(4).cast_signed());
+    match dice.roll(6) {
+        0 | 1 => {
+            let items = (0..4).map(|_| record(dice.roll(6)));
+            Edit::document(list, Action::set(Document::List(items.collect())))
+        }
+        2 => Edit::document(
+            item,
+            Action::Move {
+                list: None,
+                position,
+            },
+        ),
+        3 => Edit::document(item, Action::set(record(dice.roll(6)))),
+        4 => Edit::Remove { path: item },
+        _ => Edit::document(list, Action::insert(record(dice.roll(6)), Some(position))),
+    }
+}
+
+#[test]
+fn a_mirror_has_the_items_of_a_list_in_the_order_of_its_source() {
+    for seed in 0..repetitions(6, 200) {
+        let mut cluster = Cluster::new(2 * seed);
+        let (hub, edge) = (cluster.add_node("hub/p"), cluster.add_node("edge/p"));
+        cluster.connect(edge, hub);
+        cluster.add_store(hub, "s", move |config| {
+            config.authority = (seed % 2 == 1).then_some(Authority::Replicated);
+            config.limits.window_changes_max = 24;
+        });
+        cluster.add_mirror(
+            edge,
+            "copy",
+            Mirroring::of(&"hub/p/s/top".parse().unwrap()),
+            |_| {},
+        );
+        cluster.run_for(20_000);
+        let mut lengths = 0;
+        for round in 0..40 {
+            for _ in 0..cluster.dice().between(1, 4) {
+                let edit = list_edit(cluster.dice());
+                cluster.write(hub, "hub/p/s", vec![edit.into()], 5_000);
+            }
+            cluster.run_for(500);
+            let list = |node, store| {
+                let tree = cluster.published(node, store)?;
+                Some(Document::of(tree.root().child("top")?.child("list")?))
+            };
+            let source = list(hub, "s");
+            assert_eq!(list(edge, "copy"), source, "seed {seed}, round {round}");
+            if let Some(Document::List(items)) = source {
+                lengths += items.iter().count();
+            }
+        }
+        assert!(lengths > 40, "seed {seed}");
     }
 }

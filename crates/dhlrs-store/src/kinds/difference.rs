@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use dhlrs_bag::marks::Shape;
 use dhlrs_bag::{
     Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, NodeId, Position, Snapshot,
     Value,
@@ -28,6 +29,8 @@ struct OpenBag<'a> {
     present: Option<BagNode<'a>>,
     /// The labels of the bag's children that also appear in the rows.
     kept: BTreeSet<Label>,
+    /// Whether the rows mark the bag as a list. A position would give an item a new rank, in place of the one in its row.
+    is_list: bool,
     /// The position of the next row in the bag.
     next: Position,
     /// The index after the last child that stays in place. A later row for an earlier child moves that child.
@@ -84,7 +87,8 @@ impl<'a> TreeDifference<'a> {
                     .map(|node| node.index())
                     .filter(|index| *index >= bag.settled);
                 bag.settled = staying.map_or(bag.settled, |index| index + 1);
-                let position = (staying.is_none() && bag.present.is_some()).then_some(position);
+                let position = (staying.is_none() && bag.present.is_some() && !bag.is_list)
+                    .then_some(position);
                 self.compare(path, present, true, position, (value, attributes));
             }
         }
@@ -142,6 +146,7 @@ impl<'a> TreeDifference<'a> {
                 path: path.clone(),
                 present,
                 kept: BTreeSet::new(),
+                is_list: Shape::of(&attributes) == Some(Shape::List),
                 next: Position::First,
                 settled: 0,
             });
