@@ -28,6 +28,9 @@ const SOCKET_CALLS_MAX: usize = 256;
 /// The maximum number of calls and cancellations in one message.
 const SOCKET_LINES_MAX: usize = 2 * SOCKET_CALLS_MAX;
 
+/// Each item is a piece of a body, or `None` if the body breaks off.
+type Pieces = BoxStream<'static, (CallId, Option<Bytes>)>;
+
 pub(super) struct Calls {
     api: Arc<Api>,
     /// The caller of all messages. `None`: each message has a token.
@@ -37,8 +40,7 @@ pub(super) struct Calls {
     /// The calls that are executing, or whose bodies are being sent.
     open: HashMap<CallId, AbortHandle>,
     executing: FuturesUnordered<Abortable<BoxFuture<'static, (CallId, Answer)>>>,
-    /// Each item is a piece of a body, or `None` if the body breaks off.
-    bodies: SelectAll<Abortable<BoxStream<'static, (CallId, Option<Bytes>)>>>,
+    bodies: SelectAll<Abortable<Pieces>>,
     pub(super) outbox: Outbox,
 }
 
