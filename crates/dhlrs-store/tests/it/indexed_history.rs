@@ -190,7 +190,9 @@ fn pages_from_the_index_equal_those_of_a_replay_and_list_each_change_of_a_value(
                 3..50 => continue,
                 _ => {}
             }
-            let at = random_path(&mut random);
+            let at = Some(random_path(&mut random))
+                .filter(|_| !random.one_in(5))
+                .unwrap_or_default();
             let mut request = request(&at, [1, 3, 10_000][random.below(3)]);
             let mut caller = local();
             let is_whole = random.one_in(2);
@@ -210,7 +212,7 @@ fn pages_from_the_index_equal_those_of_a_replay_and_list_each_change_of_a_value(
                 }
             }
             for pair in trees.windows(2).filter(|_| is_whole && request.limit > 3) {
-                let [old, new] = [0, 1].map(|side| pair[side].1.get(&*at).cloned());
+                let [old, new] = [0, 1].map(|side| pair[side].1.get(&at).cloned());
                 let Some(new) = new.filter(|new| Some(new) != old.as_ref() && *new != Value::Null)
                 else {
                     continue;
@@ -257,7 +259,12 @@ fn a_second_read_of_a_history_replays_only_the_new_writes() {
             let page = owned.page(&local(), &request("todo.r40.a", 9), &mut cache);
             assert_eq!(page.unwrap().rows.len(), 3);
         };
-        allocation_counter::measure(read).count_total
+        let of_record = allocation_counter::measure(read).count_total;
+        let read = || {
+            let page = owned.page(&local(), &request("", 9), &mut cache);
+            assert_eq!(page.unwrap().rows.len(), 9);
+        };
+        of_record + allocation_counter::measure(read).count_total
     });
 }
 

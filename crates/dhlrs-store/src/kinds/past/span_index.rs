@@ -79,7 +79,7 @@ struct Entry {
 pub(super) fn indexed_branch(pattern: &Pattern) -> Option<Path<'static>> {
     let top = pattern.literal_prefix().into_owned();
     let is_branch = Pattern::subtree_of(&top).is_ok_and(|own| own.as_str() == pattern.as_str());
-    (is_branch && top.labels_only() && !top.is_root()).then_some(top)
+    (is_branch && top.labels_only()).then_some(top)
 }
 
 impl SpanIndex {
@@ -243,6 +243,9 @@ impl Entries {
 
     /// Returns the indexes below `end` of the revisions with a change at, above or below a path, ascending.
     fn touching(&self, top: &Path<'_>, end: usize) -> Vec<usize> {
+        if top.is_root() {
+            return (0..end).collect();
+        }
         let above = (0..top.depth()).filter_map(|depth| self.by_path.get(&key(&top.head(depth))));
         let own = key(top);
         let below = self.by_path.range::<str, _>((Included(&*own), Unbounded));

@@ -158,7 +158,7 @@ impl Law {
             seed,
             random: Random::new(seed),
             palette: Palette {
-                is_typed: seed % 4 != 0,
+                is_typed: !seed.is_multiple_of(4),
             },
             asker: Asker::default(),
             followers: Vec::new(),
