@@ -5,6 +5,7 @@ pub(crate) mod broadcast;
 mod conflict_counts;
 mod durations;
 pub(crate) mod large_bodies;
+mod lasting_connections;
 mod leaders;
 mod principals;
 mod rereads;
@@ -26,6 +27,7 @@ use crate::state::broadcast::Broadcasts;
 use crate::state::conflict_counts::ConflictCounts;
 use crate::state::durations::Durations;
 use crate::state::large_bodies::LargeBodies;
+use crate::state::lasting_connections::LastingConnections;
 use crate::state::leaders::Leaders;
 use crate::state::rereads::Rereads;
 use crate::state::stream_slots::{STREAMS_MAX, StreamSlots};
@@ -39,6 +41,8 @@ const UPLOADS_MAX: usize = 4;
 pub(crate) const LOCK_WAITS_MAX: usize = 200;
 /// The maximum number of reads of all sockets that are in progress. Each can hold a temporary file.
 pub(crate) const SOCKET_READS_MAX: usize = 1_024;
+/// The maximum estimated memory of all outlines. Without room for its outline, a stream sends lists whole.
+const OUTLINES_BYTES_MAX: u64 = 256 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Api {
@@ -51,6 +55,8 @@ pub(crate) struct Api {
     pub(crate) durations: Durations,
     pub(crate) conflicts: ConflictCounts,
     pub(crate) room: Room,
+    /// The memory of the outlines of streams with `?patch`.
+    pub(crate) outline_room: Room,
     pub(crate) rereads: Rereads,
     pub(crate) places: Arc<Mutex<StreamSlots>>,
     pub(crate) broadcasts: Broadcasts,
@@ -60,8 +66,7 @@ pub(crate) struct Api {
     pub(crate) batched_writes: BatchedWrites,
     pub(crate) large_bodies: LargeBodies,
     pub(crate) lock_waits: Semaphore,
-    /// One permit for each socket, and for each stream with a connection of its own. The other connections remain for requests.
-    pub(crate) lasting_connections: Arc<Semaphore>,
+    pub(crate) lasting_connections: LastingConnections,
     pub(crate) socket_reads: Arc<Semaphore>,
 }
 
@@ -87,6 +92,7 @@ impl Api {
             durations: Durations::new(),
             conflicts: ConflictCounts::default(),
             room: Room::default(),
+            outline_room: Room::new(OUTLINES_BYTES_MAX),
             rereads: Rereads::new(),
             places: Arc::default(),
             broadcasts: Broadcasts::default(),
@@ -96,7 +102,7 @@ impl Api {
             batched_writes: BatchedWrites::default(),
             large_bodies: LargeBodies::default(),
             lock_waits: Semaphore::new(LOCK_WAITS_MAX),
-            lasting_connections: Arc::new(Semaphore::new(streams_max.min(Semaphore::MAX_PERMITS))),
+            lasting_connections: LastingConnections::new(streams_max),
             socket_reads: Arc::new(Semaphore::new(SOCKET_READS_MAX)),
         }
     }

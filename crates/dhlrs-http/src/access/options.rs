@@ -101,8 +101,8 @@ impl Options {
         self
     }
 
-    /// Sets the maximum number of event streams. A single token can use up to 90 % of the streams. The same number limits the
-    /// [connections](crate::Listener::connections_max) that streams and [sockets](Self::sockets) use together.
+    /// Sets the maximum number of event streams. A single token can use up to 90 % of the streams. Streams and
+    /// [sockets](Self::sockets) together use as many of the server's [connections](crate::Listener::connections_max).
     pub const fn streams_max(mut self, streams: usize) -> Self {
         self.streams_max = Some(streams);
         self

@@ -21,7 +21,7 @@ const ROOM_BYTES_MAX: u64 = 8 << 30;
 
 const HASH_DIGITS: usize = 24;
 
-/// Counts the bytes in temporary files.
+/// Counts bytes that all requests share, such as those in temporary files.
 #[derive(Clone, Debug)]
 pub(crate) struct Room {
     bytes: Arc<AtomicU64>,
@@ -54,6 +54,17 @@ impl Room {
 }
 
 impl Taken {
+    /// Takes over a reservation in the same room.
+    pub(crate) fn absorb(&mut self, mut other: Self) {
+        self.bytes += std::mem::take(&mut other.bytes);
+    }
+
+    pub(crate) fn release(&mut self) {
+        self.room
+            .bytes
+            .fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
+    }
+
     pub(crate) fn grow(&mut self, bytes: usize) -> io::Result<()> {
         let bytes = bytes as u64;
         let bytes_max = self.room.bytes_max;
@@ -69,7 +80,7 @@ impl Taken {
 
 impl Drop for Taken {
     fn drop(&mut self) {
-        self.room.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.release();
     }
 }
 

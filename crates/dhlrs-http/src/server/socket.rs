@@ -51,20 +51,17 @@ pub(super) fn open(
     } else {
         Some(principal.map_err(Failure::clone)?.clone())
     };
-    let permit = api
-        .lasting_connections
-        .clone()
-        .try_acquire_owned()
-        .map_err(|_| {
-            let message =
-                "limit reached: as many sockets and event streams are open as --streams-max allows";
-            Failure::refused(RefusalKind::Overloaded, message)
-        })?;
+    let counted = api.lasting_connections.add();
+    if api.lasting_connections.exceed_limit() {
+        let message =
+            "limit reached: as many sockets and event streams are open as --streams-max allows";
+        return Err(Failure::refused(RefusalKind::Overloaded, message));
+    }
     let calls = Calls::new(api.clone(), fixed_principal);
     let slot = request.extensions.get::<ConnectionSlot>().cloned();
     // The task ends with its connection, or with the listener.
     tokio::spawn(async move {
-        let _permit = permit;
+        let _counted = counted;
         let listener_ended = async {
             match slot {
                 Some(slot) => slot.revoked().await,

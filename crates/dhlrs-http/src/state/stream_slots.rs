@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use axum::http::request::Parts;
 use dhlrs_wire::RefusalKind;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use crate::access::identity;
@@ -14,6 +13,7 @@ use crate::access::jwt::user::User;
 use crate::mutex::lock;
 use crate::response::failure::Failure;
 use crate::state::Api;
+use crate::state::lasting_connections::LastingConnection;
 
 /// The default of [`Options::streams_max`](crate::Options::streams_max). If the limit is not set explicitly, a single access token may use all
 /// streams.
@@ -35,7 +35,7 @@ pub(crate) struct StreamSlots {
 pub(crate) struct StreamSlot {
     places: Arc<Mutex<StreamSlots>>,
     token: blake3::Hash,
-    _connection: Option<OwnedSemaphorePermit>,
+    _connection: Option<LastingConnection>,
     /// The time after which the token expires. `None`: it never does.
     pub(crate) lifetime: Option<Duration>,
 }
@@ -46,8 +46,6 @@ pub(crate) struct OverSocket;
 
 pub(crate) fn reserve(api: &Api, request: &Parts) -> Result<StreamSlot, Failure> {
     let (shared, options) = (&api.places, &api.options);
-    let needs_connection = request.extensions.get::<OverSocket>().is_none();
-    let connection = needs_connection.then(|| api.lasting_connections.clone().try_acquire_owned());
     let token = blake3::hash(identity(request));
     let all_max = options.streams_max.unwrap_or(STREAMS_MAX);
     let is_divided = options.streams_max.is_some() && options.callers.need_tokens();
@@ -57,8 +55,6 @@ pub(crate) fn reserve(api: &Api, request: &Parts) -> Result<StreamSlot, Failure>
     let mut places = lock(shared);
     let message = if places.taken >= all_max {
         format!("limit reached: {all_max} event streams are open (--streams-max)")
-    } else if matches!(connection, Some(Err(_))) {
-        format!("limit reached: {all_max} sockets and event streams are open (--streams-max)")
     } else if user.is_some() && places.by_token.get(&token) >= Some(&user_max) {
         format!("limit reached: {user_max} event streams of one user are open")
     } else if is_divided && places.by_token.get(&token) >= Some(&token_max) {
@@ -71,7 +67,11 @@ pub(crate) fn reserve(api: &Api, request: &Parts) -> Result<StreamSlot, Failure>
         return Ok(StreamSlot {
             places: shared.clone(),
             token,
-            _connection: connection.and_then(Result::ok),
+            _connection: request
+                .extensions
+                .get::<OverSocket>()
+                .is_none()
+                .then(|| api.lasting_connections.add()),
             lifetime: user.map(|user| user.time_left()),
         });
     };

@@ -15,11 +15,46 @@ use tempfile::SpooledTempFile;
 
 use crate::read::{Document, LIST_BYTES_MAX};
 use crate::response::failure::Failure;
-use crate::response::spool::Spool;
+use crate::response::spool::{Room, Spool, Taken};
 use crate::stream::lists::is_telling;
 
 /// The maximum number of bags and list items in the outlines of one subscription. A larger list is sent whole.
-pub(super) const OUTLINE_NODES_MAX: usize = 200_000;
+const OUTLINE_NODES_MAX: usize = 200_000;
+/// The estimated memory of a bag or a list item in an outline.
+const OUTLINE_NODE_BYTES: usize = 160;
+
+/// The number of bags and list items in outlines, whose memory is reserved.
+#[derive(Debug)]
+pub(super) struct NodeCount {
+    /// More than [`OUTLINE_NODES_MAX`] if the room is full.
+    nodes: usize,
+    memory: Taken,
+}
+
+impl NodeCount {
+    pub(super) fn new(room: &Room) -> Self {
+        let memory = room.take();
+        Self { nodes: 0, memory }
+    }
+
+    pub(super) fn add_one(&mut self) {
+        let has_room = self.memory.grow(OUTLINE_NODE_BYTES).is_ok();
+        self.nodes += if has_room { 1 } else { OUTLINE_NODES_MAX + 1 };
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.nodes += other.nodes;
+        self.memory.absorb(other.memory);
+    }
+
+    pub(super) const fn is_too_large(&self) -> bool {
+        self.nodes > OUTLINE_NODES_MAX
+    }
+
+    pub(super) const fn fits_beside(&self, other: &Self) -> bool {
+        self.nodes + other.nodes <= OUTLINE_NODES_MAX
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct Outline {
@@ -51,8 +86,7 @@ pub(super) struct Outlined {
     pub(super) document: Document,
     /// `None`: the document is missing, a plain value or too large, or its path has a position.
     pub(super) outline: Option<Outline>,
-    /// The number of bags and list items.
-    pub(super) nodes: usize,
+    pub(super) nodes: NodeCount,
     /// The revision of the last change in the document. 0: the path names no bag node by its labels.
     pub(super) changed_at: u64,
 }
@@ -142,11 +176,14 @@ impl Outlined {
         mut rows: RowStream,
         path: &Path<'_>,
         mut json: Spool,
+        room: &Room,
     ) -> Result<Self, Failure> {
         let revision = rows.revision();
         let mut builder = Builder {
             revision: revision.number,
-            ..Builder::default()
+            open: Vec::new(),
+            nodes: NodeCount::new(room),
+            changed_at: 0,
         };
         let top = rows.next().await?;
         if let Some(top) = &top {
@@ -176,7 +213,7 @@ impl Outlined {
                 revision,
                 is_there,
             },
-            outline: outline.filter(|_| is_exact && builder.nodes <= OUTLINE_NODES_MAX),
+            outline: outline.filter(|_| is_exact && !builder.nodes.is_too_large()),
             nodes: builder.nodes,
             changed_at: if is_exact { builder.changed_at } else { 0 },
         })
@@ -184,19 +221,20 @@ impl Outlined {
 }
 
 /// Builds an outline from rows in pre-order.
-#[derive(Default)]
 struct Builder {
     revision: u64,
     /// The ancestors of the next row, with their labels.
     open: Vec<(Box<str>, Outline)>,
-    nodes: usize,
+    nodes: NodeCount,
     changed_at: u64,
 }
 
 impl Builder {
     fn push(&mut self, row: &ReadRow) {
         self.changed_at = self.changed_at.max(row.revision);
-        if self.nodes > OUTLINE_NODES_MAX {
+        if self.nodes.is_too_large() {
+            self.open.clear();
+            self.nodes.memory.release();
             return;
         }
         self.close_to(row.depth.into());
@@ -213,7 +251,9 @@ impl Builder {
                 bag.insert(&row.name, &row.attributes);
             }
         }
-        self.nodes += usize::from(is_counted);
+        if is_counted {
+            self.nodes.add_one();
+        }
         self.open
             .extend(own.map(|own| (row.name.as_str().into(), own)));
     }
@@ -233,5 +273,26 @@ impl Builder {
             parent.inner.insert(label, Box::new(bag));
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_outlines_of_all_streams_share_one_room() {
+        let room = Room::new(3 * OUTLINE_NODE_BYTES as u64);
+        let counted = |nodes| {
+            let mut count = NodeCount::new(&room);
+            (0..nodes).for_each(|_| count.add_one());
+            count
+        };
+        let mut kept = counted(1);
+        kept.add(counted(1));
+        assert!(counted(2).is_too_large());
+        assert!(!counted(1).is_too_large());
+        drop(kept);
+        assert!(!counted(3).is_too_large());
     }
 }

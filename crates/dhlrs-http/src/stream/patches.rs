@@ -18,7 +18,7 @@ use crate::read::Document;
 use crate::response::failure::Failure;
 use crate::response::spool::Spool;
 use crate::state::Api;
-use crate::stream::outline::{Children, OUTLINE_NODES_MAX, Outline, Outlined};
+use crate::stream::outline::{Children, NodeCount, Outline, Outlined};
 
 /// The maximum number of operations in a patch. Each may cost a read, so a larger change is sent whole.
 const PATCH_OPERATIONS_MAX: usize = 1_024;
@@ -32,7 +32,7 @@ pub(super) struct Patches {
     /// The targets of patches, by path.
     outlines: BTreeMap<String, Outline>,
     /// The bags and items that have entered `outlines` since it was last empty.
-    nodes: usize,
+    nodes: NodeCount,
     /// The revision of the last content that was sent whole. `None`: none was.
     pub(super) last_read: Option<Revision>,
 }
@@ -52,10 +52,10 @@ struct Source {
 impl Patches {
     pub(super) fn new(api: Arc<Api>, store: StoreHandle, is_whole: bool) -> Self {
         Self {
+            nodes: NodeCount::new(&api.outline_room),
             source: Source { api, store },
             is_whole,
             outlines: BTreeMap::new(),
-            nodes: 0,
             last_read: None,
         }
     }
@@ -69,11 +69,13 @@ impl Patches {
         let read = self.source.read(path).await?;
         self.forget(path);
         self.check_incarnation(read.document.revision);
-        if self.outlines.is_empty() || self.nodes + read.nodes > OUTLINE_NODES_MAX {
+        if self.outlines.is_empty() || !self.nodes.fits_beside(&read.nodes) {
             self.outlines.clear();
-            self.nodes = 0;
+            self.nodes = NodeCount::new(&self.source.api.outline_room);
         }
-        self.nodes += read.nodes;
+        if read.outline.is_some() {
+            self.nodes.add(read.nodes);
+        }
         self.last_read = Some(read.document.revision);
         let mut bags = Vec::from_iter(read.outline.map(|outline| (path.clone(), outline)));
         while let Some((path, outline)) = bags.pop() {
@@ -125,7 +127,7 @@ impl Patches {
             if !is_inside
                 || !writer.take(outline, top.depth(), change).await?
                 || writer.patch.operations > PATCH_OPERATIONS_MAX
-                || *writer.nodes > OUTLINE_NODES_MAX
+                || writer.nodes.is_too_large()
             {
                 return Ok(None);
             }
@@ -156,7 +158,13 @@ impl Source {
     async fn read(&self, path: &Path<'static>) -> Result<Outlined, Failure> {
         let read = || async {
             let rows = self.store.read(path).view(View::Cached).await?;
-            Outlined::read(rows, path, Spool::new(&self.api.room)).await
+            Outlined::read(
+                rows,
+                path,
+                Spool::new(&self.api.room),
+                &self.api.outline_room,
+            )
+            .await
         };
         self.api.rereads.run(read).await
     }
@@ -166,7 +174,7 @@ impl Source {
 struct PatchWriter<'a> {
     source: &'a Source,
     revision: Revision,
-    nodes: &'a mut usize,
+    nodes: &'a mut NodeCount,
     patch: Patch,
 }
 
@@ -252,7 +260,7 @@ impl PatchWriter<'_> {
             .collect();
         if change.kind == ChangeKind::Insert {
             bag.insert(label, &written);
-            *self.nodes += 1;
+            self.nodes.add_one();
         }
         let locate = |bag: &Outline| bag.step(label).map(|step| format!("{pointer}{step}"));
         let Some(mut place) = locate(bag) else {
@@ -303,10 +311,10 @@ impl PatchWriter<'_> {
             Err(failure) if failure.is(RefusalKind::BadPosition) => return Ok(false),
             read => read?,
         };
-        if read.changed_at != self.revision.number || read.nodes > OUTLINE_NODES_MAX {
+        if read.changed_at != self.revision.number || read.nodes.is_too_large() {
             return Ok(false);
         }
-        *self.nodes += read.nodes;
+        self.nodes.add(read.nodes);
         match read.outline {
             Some(outline) => bag.inner.insert(label.into(), Box::new(outline)),
             None => bag.inner.remove(label),

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests")]
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use dhlrs_http::{Options, Tokens};
 use dhlrs_node::{FileChange, Node, StoreOptions};
@@ -321,7 +322,6 @@ async fn sockets_and_their_streams_are_limited_and_end_with_the_listener() {
     let world = World::with(trusting().streams_max(1)).await;
     let mut socket = Socket::open(&world).await;
     assert_eq!(handshake(&world, &["Host: localhost"]).await, 503);
-    assert_eq!(world.follow("/v2/stores/main", &[]).await.head.status, 503);
     for (id, status) in [(1, 200), (2, 503)] {
         socket.watch("", id).await;
         assert_eq!(socket.answer().await.1, status);
@@ -337,19 +337,28 @@ async fn sockets_and_their_streams_are_limited_and_end_with_the_listener() {
 }
 
 #[tokio::test]
-async fn an_idle_socket_is_closed() {
-    let world = World::with(trusting()).await;
-    let mut socket = Socket::open(&world).await;
-    socket.send(String::new()).await;
-    assert_eq!(
-        socket.stream.next().await.unwrap().unwrap(),
-        Message::text("")
-    );
-    tokio::time::pause();
-    tokio::time::sleep(std::time::Duration::from_secs(121)).await;
-    tokio::time::resume();
-    let last = timeout(PATIENCE, socket.stream.next()).await.unwrap();
-    assert!(matches!(last, Some(Ok(Message::Close(_)))), "{last:?}");
+async fn an_idle_socket_is_closed_after_a_minute_or_for_a_stream() {
+    for (has_stream, checks) in [(false, 13), (true, 1)] {
+        let world = World::with(trusting().streams_max(1)).await;
+        let mut socket = Socket::open(&world).await;
+        socket.send(String::new()).await;
+        assert_eq!(
+            socket.stream.next().await.unwrap().unwrap(),
+            Message::text("")
+        );
+        let mut streams = Vec::new();
+        if has_stream {
+            streams.push(world.follow("/v2/stores/main", &[]).await);
+        }
+        assert!(streams.iter().all(|stream| stream.head.status == 200));
+        tokio::time::pause();
+        tokio::time::sleep(Duration::from_secs(5 * checks + 1)).await;
+        tokio::time::resume();
+        let last = timeout(Duration::from_secs(45), socket.stream.next())
+            .await
+            .unwrap();
+        assert!(matches!(last, Some(Ok(Message::Close(_)))), "{last:?}");
+    }
 }
 
 #[tokio::test]
@@ -361,10 +370,7 @@ async fn the_pings_of_a_client_that_does_not_read_are_not_taken_for_ever() {
     // The buffers of both directions hold a few megabytes.
     while sent < PINGS_MAX {
         let ping = socket.stream.feed(Message::Ping(vec![0; 125].into()));
-        if timeout(std::time::Duration::from_secs(1), ping)
-            .await
-            .is_err()
-        {
+        if timeout(Duration::from_secs(1), ping).await.is_err() {
             break;
         }
         sent += 1;

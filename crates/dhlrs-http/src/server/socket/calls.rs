@@ -32,7 +32,7 @@ const SOCKET_LINES_MAX: usize = 2 * SOCKET_CALLS_MAX;
 type Pieces = BoxStream<'static, (CallId, Option<Bytes>)>;
 
 pub(super) struct Calls {
-    api: Arc<Api>,
+    pub(super) api: Arc<Api>,
     /// The caller of all messages. `None`: each message has a token.
     fixed_principal: Option<Arc<Principal>>,
     /// The message whose token is being verified.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::time::interval;
+use tokio::time::{Instant, interval_at};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -19,8 +19,10 @@ use crate::server::socket::calls::Calls;
 
 /// The maximum size of a message from a client.
 const SOCKET_MESSAGE_BYTES_MAX: usize = 256 << 10;
-/// A socket without calls is closed after one to two of these periods without a message. Clients close theirs earlier.
-const SOCKET_IDLE_TIME: Duration = Duration::from_secs(60);
+/// The interval at which a socket without calls looks whether it must end.
+const IDLE_CHECK_PAUSE: Duration = Duration::from_secs(5);
+/// A socket without calls is closed after so many checks without a message. Clients close theirs earlier.
+const IDLE_CHECKS_MAX: u32 = 12;
 /// The buffer is zeroed before each read, so a large one would slow down small calls.
 const READ_BUFFER_BYTES: usize = 8 << 10;
 const WRITE_BUFFER_BYTES: usize = 32 << 10;
@@ -40,17 +42,20 @@ pub(super) async fn serve(
     let mut connection = Connection {
         socket,
         calls,
-        was_active: true,
+        idle_checks: 0,
         needs_flush: false,
         owes_pong: false,
     };
-    let mut periods = pin!(interval(SOCKET_IDLE_TIME));
+    let mut periods = pin!(interval_at(
+        Instant::now() + IDLE_CHECK_PAUSE,
+        IDLE_CHECK_PAUSE
+    ));
     poll_fn(|context| -> Poll<Result<(), Error>> {
         if connection.advance(context)?.is_ready() {
             return Poll::Ready(Ok(()));
         }
         while periods.poll_tick(context).is_ready() {
-            if !std::mem::take(&mut connection.was_active) && connection.calls.is_empty() {
+            if connection.check_idleness() {
                 return Poll::Ready(Ok(()));
             }
             periods.reset();
@@ -66,14 +71,22 @@ pub(super) async fn serve(
 struct Connection<S> {
     socket: WebSocketStream<S>,
     calls: Calls,
-    /// Whether a message has been received or sent in this period.
-    was_active: bool,
+    /// The checks since the last message was received or sent.
+    idle_checks: u32,
     needs_flush: bool,
     /// No message is read until the pong is sent. Otherwise pongs would pile up for a client that does not read.
     owes_pong: bool,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Returns whether the socket must end.
+    fn check_idleness(&mut self) -> bool {
+        self.idle_checks = self.idle_checks.saturating_add(1);
+        self.calls.is_empty()
+            && (self.idle_checks > IDLE_CHECKS_MAX
+                || self.calls.api.lasting_connections.exceed_limit())
+    }
+
     /// Does all work that needs no wait. `Ready`: the client has closed the socket.
     fn advance(&mut self, context: &mut Context<'_>) -> Result<Poll<()>, Error> {
         loop {
@@ -104,7 +117,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 has_moved = true;
             }
             if has_moved {
-                self.was_active = true;
+                self.idle_checks = 0;
                 budget.made_progress();
                 continue;
             }
