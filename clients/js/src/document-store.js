@@ -123,7 +123,7 @@ export class DocumentStore {
    */
   async read(path = "", { at, reach, signal, ...others } = {}) {
     refuseQuery(others);
-    const found = await this.#read(path, { query: { at: typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
+    const found = await this.#read(path, { query: { at: at && typeof at === "object" ? revive(at).toJSON() : at, reach }, signal });
     return found && { value: decode(found.json), revision: found.revision };
   }
 

@@ -2,6 +2,7 @@
 
 import { DhlrsError } from "./errors.js";
 import { isBrowser, withoutProxy } from "./runtime.js";
+import { Slots } from "./slots.js";
 import { Sockets } from "./sockets.js";
 import { parseTyped } from "./values.js";
 import { warnOfNotes } from "./warnings.js";
@@ -17,6 +18,8 @@ const REPEATED_CHARACTERS_MAX = 16 << 10;
 /** A larger call would hold up the others on its socket. The URLs of all watches are one call, and may be longer. */
 const CALL_CHARACTERS_MAX = 16 << 10;
 const WATCHES_CHARACTERS_MAX = 192 << 10;
+/** Outside of browsers, `fetch` opens a connection for each concurrent request. */
+const FETCHED_READS_MAX = 64;
 const STREAMS_URL = "/v2/streams";
 /** A redirect would send a write a second time. */
 const FETCH_OPTIONS = /** @type {const} */ ({ redirect: "manual", duplex: "half" });
@@ -59,6 +62,7 @@ export class Http {
   #timeoutMs;
   #isOnLoopback;
   #sockets;
+  #reads = new Slots((taken) => taken < FETCHED_READS_MAX);
   #hasTls;
 
   /**
@@ -184,7 +188,9 @@ export class Http {
     const all = new Headers(headers);
     if (token) all.set("Authorization", `Bearer ${token}`);
     attempt.mayHaveActed = attempt.isWrite;
-    return fetch(this.#url.origin + this.#prefix + url, { method, headers: all, body, signal, ...FETCH_OPTIONS, ...(this.#isOnLoopback && withoutProxy()) });
+    const send = () => fetch(this.#url.origin + this.#prefix + url, { method, headers: all, body, signal, ...FETCH_OPTIONS, ...(this.#isOnLoopback && withoutProxy()) });
+    // The probe of a frozen member must not wait behind its reads.
+    return method === "GET" && url.startsWith("/v2/") ? this.#reads.run(signal, send) : send();
   }
 }
 

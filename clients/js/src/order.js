@@ -4,6 +4,7 @@
 // waits for the group before it. So the cost of a write does not depend on the number of waiting ones.
 
 import { scopeOf } from "./paths.js";
+import { Slots, unlessAborted } from "./slots.js";
 
 /** @import { Path } from "./paths.js" */
 
@@ -31,16 +32,13 @@ const PAGE_WRITES_MAX = 4;
 export class WriteOrder {
   /** @type {Map<string, Group>} The newest group of each claimed bag node. */
   #newest = new Map();
-  /** @type {Set<() => void>} The requests that wait for a slot, oldest first. */
-  #waiting = new Set();
   /** @type {Map<Map<string, Mode>, (targets: readonly Target[]) => void>} The claims and callbacks of running writes that have left. */
   #overtakable = new Map();
-  #inFlight = 0;
-  #hasFewConnections;
+  #slots;
 
   /** @param {() => boolean} [hasFewConnections] */
   constructor(hasFewConnections = () => false) {
-    this.#hasFewConnections = hasFewConnections;
+    this.#slots = new Slots((taken) => taken < PAGE_WRITES_MAX || (taken < WRITES_MAX && !hasFewConnections()));
   }
 
   /**
@@ -87,31 +85,8 @@ export class WriteOrder {
    *
    * @type {<T>(signal: AbortSignal | undefined, send: () => Promise<T>) => Promise<T>}
    */
-  async inSlot(signal, send) {
-    signal?.throwIfAborted();
-    const slot = this.#waiting.size === 0 && this.#takeSlot() ? undefined : new Promise((resolve) => this.#waiting.add(() => resolve(null)));
-    try {
-      if (slot) await unlessAborted(slot, signal);
-      return await send();
-    } finally {
-      if (slot) void slot.then(() => this.#passSlot());
-      else this.#passSlot();
-    }
-  }
-
-  #takeSlot() {
-    const isFree = this.#inFlight < PAGE_WRITES_MAX || (this.#inFlight < WRITES_MAX && !this.#hasFewConnections());
-    if (isFree) this.#inFlight++;
-    return isFree;
-  }
-
-  #passSlot() {
-    this.#inFlight--;
-    for (const next of this.#waiting) {
-      if (!this.#takeSlot()) break;
-      this.#waiting.delete(next);
-      next();
-    }
+  inSlot(signal, send) {
+    return this.#slots.run(signal, send);
   }
 
   /** @type {(key: string, mode: Mode) => Group} */
@@ -158,14 +133,4 @@ function claimsOf(store, targets) {
 /** @type {(first: Map<string, Mode>, second: Map<string, Mode>) => boolean} */
 function overlap(first, second) {
   return [...first].some(([key, mode]) => second.has(key) && (mode === "exclusive" || second.get(key) !== mode));
-}
-
-/** @type {(wait: Promise<unknown>, signal?: AbortSignal) => Promise<unknown>} */
-function unlessAborted(wait, signal) {
-  if (!signal) return wait;
-  return new Promise((resolve, reject) => {
-    const abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort);
-    void wait.then(resolve).then(() => signal.removeEventListener("abort", abort));
-  });
 }

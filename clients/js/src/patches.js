@@ -1,6 +1,7 @@
 // The client's side of `?patch`: it keeps the JSON that the node has sent, and applies each JSON Patch to it.
 // Callers get only copies of that JSON, because `decode` copies.
 
+import { backOff } from "./backoff.js";
 import { labelsOf } from "./paths.js";
 import { Float } from "./values.js";
 
@@ -9,6 +10,10 @@ import { Float } from "./values.js";
 
 /** @typedef {{ op: "add" | "remove" | "replace" | "move", path: string, from?: string, value?: any }} Operation */
 /** @typedef {{ name: string, id: string, data: any }} State `data` is parsed JSON, or the text of an event. */
+
+/** After a state that has taken its reader this long, the next one waits about as long, so that patches can gather. */
+const REST_MS_MIN = 2;
+const REST_MS_MAX = 100;
 
 /** The outermost lists of a watched document. */
 export class Lists {
@@ -91,7 +96,11 @@ export async function* statesOf(open, { parse, user }, signal) {
       if (signal?.aborted) return;
       const id = unread;
       unread = undefined;
-      if (id !== undefined) yield { name: "state", id, data: document.snapshot() };
+      if (id === undefined) continue;
+      const beganMs = performance.now();
+      yield { name: "state", id, data: document.snapshot() };
+      const tookMs = performance.now() - beganMs;
+      if (tookMs >= REST_MS_MIN) await backOff(1, { firstMs: tookMs, msMax: REST_MS_MAX }, stop.signal);
     }
     if (end.error) throw end.error;
   } finally {

@@ -164,3 +164,15 @@ test("a slow follower gets the newest value, and no value twice", async (t) => {
   stream.write(set(501, "last"));
   assert.deepEqual([first, value, (await next).value, taken < 20], [[[0]], [[400]], [["last"]], true]);
 });
+
+test("a follower whose work for a value is long skips the patches that have gathered", async (t) => {
+  const patches = Array.from({ length: 200 }, (_, at) => `event: change 0\nid: a/${at + 2}\ndata: [{"path":"p","patch":[{"op":"replace","path":"/0","value":${at + 1}}]}]\n\n`);
+  const url = await mockServer(t, (_, answer) => answer.writeHead(200, { "Content-Type": "text/event-stream" }).write(`event: state 0\nid: a/1\ndata: [0]\n\n${patches.join("")}`));
+  let values = 0;
+  for await (const [number] of connect(url).store("main").follow("p")) {
+    values++;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
+    if (number === 200) break;
+  }
+  assert.ok(values < 10, `${values}`);
+});

@@ -99,6 +99,15 @@ test("any failure of the handshake causes requests", async (t) => {
   await mixedCalls((await proxy(t, refusals[4])).store);
 });
 
+test("without a socket, a burst of reads takes few connections", async (t) => {
+  const connections = new Set();
+  const url = await mockServer(t, ({ socket }, response) => (connections.add(socket), response.end("1")));
+  const store = connect(url).store("main");
+  assert.deepEqual(new Set(await Promise.all(Array.from({ length: 600 }, () => store.get("a")))), new Set([1]));
+  // `fetch` frees a connection only after the body.
+  assert.ok(connections.size <= 2 * 64, `${connections.size}`);
+});
+
 test("a proxy may split messages, and send pings", async (t) => {
   const { store, requests } = await proxy(t, (request, socket) => {
     let unread;

@@ -13,10 +13,6 @@ export function statesOf(open: (signal: AbortSignal) => AsyncIterable<Event>, { 
     user?: PresentUser;
 }, signal?: AbortSignal): AsyncGenerator<State, void>;
 export function isSame(a: any, b: any): boolean;
-/** @import { PresentUser } from "./present-user.js" */
-/** @import { Event } from "./streams.js" */
-/** @typedef {{ op: "add" | "remove" | "replace" | "move", path: string, from?: string, value?: any }} Operation */
-/** @typedef {{ name: string, id: string, data: any }} State `data` is parsed JSON, or the text of an event. */
 /** The outermost lists of a watched document. */
 export class Lists {
     /** @param {number} depth The number of labels in the watched path. */

@@ -1,6 +1,8 @@
 """`follow` and `watch`: the events of a stream as values."""
 
+import asyncio
 import contextlib
+import time
 from collections.abc import AsyncGenerator
 from typing import Any, cast
 
@@ -11,6 +13,9 @@ from ._paths import Address, Path
 from ._protocol import Request
 from ._records import Event, Item, Revision
 from ._streams import Streams
+
+_REST_S_MIN = 0.002
+"""After a value whose copy has taken this long, the next one waits as long, so that patches gather."""
 
 
 async def follow(
@@ -32,7 +37,12 @@ async def follow(
                 revision = Revision.parse(event.id)
                 yield _reads.found_of(_paths.text_of(path), event.json(), revision)
             else:
-                yield _documents.decode(data)
+                began = time.monotonic()
+                value = _documents.decode(data)
+                took_s = time.monotonic() - began
+                yield value
+                if took_s >= _REST_S_MIN:
+                    await asyncio.sleep(took_s)
 
 
 async def watch(

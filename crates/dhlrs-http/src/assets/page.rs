@@ -69,6 +69,7 @@ const FILES: &[(&str, &str)] = files![
     "queries.js",
     "rows.js",
     "runtime.js",
+    "slots.js",
     "socket.js",
     "sockets.js",
     "sse.js",
