@@ -17,7 +17,7 @@ const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "m
 
 export class Endpoint {
   turns = new Turns();
-  /** Its events are whole reads, so a `DocumentStore` asks for no patches. */
+  /** It has no `?patch`, so a `DocumentStore` asks for no patches. */
   isLocal = true;
   #tabs;
   #store;
@@ -94,7 +94,13 @@ export class Endpoint {
     const flags = { desc: desc === "", count: count === "", items: items === "" || undefined };
     const call = callOf(path, { query: { ...rest, ...flags, limit: limit && Number(limit) } });
     if (call.op === "query") call.follow = `${this.#store} ${url}`;
-    const read = () => this.call(call).catch((error) => (error.kind === "missing" ? { text: "null", revision: "" } : Promise.reject(error)));
+    let latest = "";
+    const read = async () => {
+      const { text, revision } = await this.call(call).catch((error) => (error.kind === "missing" ? { text: "null", revision: "" } : Promise.reject(error)));
+      call.since = revision || undefined;
+      // A document that has not changed has no text.
+      return { text: call.op === "get" ? (latest = text || latest) : text, revision };
+    };
     onConnection?.(null);
     const answers = this.repeat(read, false, signal, call.follow);
     if (flags.items) return yield* itemEvents(answers, state !== "false" ? "state" : after ? "gap" : "begin");
@@ -134,27 +140,43 @@ export class Endpoint {
 }
 
 /**
- * The events of `?items`, from successive reads of a list. Each read has one row in each line.
+ * The events of `?items`, from successive reads of a list. Each read has one row in each line. After the line `changed`, it has
+ * only the items that may have changed.
  *
  * @param {AsyncIterable<{ text: string, revision?: string }>} answers
  * @param {string} first The name of the first event.
  */
 async function* itemEvents(answers, first) {
-  /** @type {Set<string> | undefined} */
-  let known;
+  /** @type {Map<string, string>} */
+  const known = new Map();
+  let name = first;
   for await (const { text, revision: id = "" } of answers) {
-    const rows = new Set(text.split("\n").filter((line) => line.startsWith("{")));
-    const entries = known ? changedItems(known, rows) : [...rows];
-    if (!known || entries.length > 0) yield { name: known ? "change" : first, id, data: `[${entries.join(",")}]` };
-    known = rows;
+    const rows = new Map(text.split("\n").filter((line) => line.startsWith("{")).map((row) => [row.slice(0, row.indexOf(',"label":')), row]));
+    const entries = takeRows(known, rows, !text.startsWith("changed"));
+    if (name === first || entries.length > 0) yield { name, id, data: `[${entries.join(",")}]` };
+    name = "change";
   }
 }
 
-/** @type {(before: Set<string>, now: Set<string>) => string[]} */
-function changedItems(before, now) {
-  const written = [...now].filter((row) => !before.has(row));
-  const paths = new Set(written.map((row) => JSON.parse(row).path));
-  const gone = [...before].filter((row) => !now.has(row)).map((row) => JSON.parse(row)).filter(({ path }) => !paths.has(path));
+/**
+ * Updates the known rows, and returns the entries of the change: the removed items by rank, then the written ones.
+ * The key of a row is its member `path`.
+ *
+ * @type {(known: Map<string, string>, rows: Map<string, string>, isWhole: boolean) => string[]}
+ */
+function takeRows(known, rows, isWhole) {
+  const [gone, written] = [/** @type {Record<string, string>[]} */ ([]), /** @type {string[]} */ ([])];
+  for (const key of isWhole ? new Set([...rows.keys(), ...known.keys()]) : rows.keys()) {
+    const [before, row] = [known.get(key), rows.get(key)];
+    if (!row || row.endsWith('"removed":true}')) {
+      if (before) gone.push(JSON.parse(before));
+      known.delete(key);
+    } else {
+      if (row !== before) written.push(row);
+      known.set(key, row);
+    }
+  }
+  gone.sort((a, b) => (a.rank < b.rank ? -1 : 1));
   return [...gone.map(({ path, label }) => JSON.stringify({ path, label, removed: true })), ...written];
 }
 

@@ -58,6 +58,8 @@ pub(crate) struct Call {
     pub(crate) after: Option<String>,
     /// The name of the live query. Empty: the query is not live.
     pub(crate) follow: String,
+    /// The revision of a watch's last read. The answer may then contain only the changes after it. `None`: the answer is whole.
+    pub(crate) since: Option<String>,
     pub(crate) siblings: bool,
     pub(crate) before: Option<String>,
     pub(crate) name: String,

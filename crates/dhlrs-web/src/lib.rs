@@ -14,6 +14,7 @@
 mod attachments;
 mod blob_disk;
 mod call;
+mod changes;
 mod driver;
 mod failure;
 mod handle;

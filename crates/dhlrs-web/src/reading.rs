@@ -1,6 +1,6 @@
 //! The calls that read a store.
 
-use dhlrs_bag::{Attributes, Bytes, Name, Value};
+use dhlrs_bag::{Attributes, Bytes, Content, Name, Value};
 use dhlrs_feed::{Epoch, EventDot, FeedId};
 use dhlrs_identity::PublicKey;
 use dhlrs_json::document::{
@@ -13,13 +13,14 @@ use dhlrs_json::{
 };
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
-    Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, Read, ReadRow,
+    Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, Page, Read, ReadRow,
     ReadTree, RefusalKind, Reply, Request, SEARCH_RECORDS_MAX, Search, SearchPurpose, Searched,
     Selection, Token, View, views,
 };
 use serde_json::json;
 
 use crate::call::Call;
+use crate::changes::{ChangedChildren, changed_children};
 use crate::failure::{Failure, Result};
 use crate::handle::{Handle, contents, read_of};
 use crate::instruction::Instruction;
@@ -36,6 +37,7 @@ pub(crate) struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// Returns a document. The text is empty if the document has not changed after the revision `since`.
     pub(crate) async fn get(self) -> Result<Instruction> {
         if let Some(token) = &self.call.reach {
             self.reach(&token.parse().map_err(Failure::usage)?).await?;
@@ -47,6 +49,11 @@ impl Reader<'_> {
             None => ReadTree::Present,
         };
         let path = self.call.target::<Path<'static>>()?;
+        if let Some(changed) = self.changed_children(&path).await?
+            && changed.labels.is_empty()
+        {
+            return Ok(Instruction::answer(String::new()).with_key(changed.revision));
+        }
         let depth = if path.query().is_some() { 0 } else { u16::MAX };
         let page = self
             .store
@@ -67,16 +74,16 @@ impl Reader<'_> {
         Ok(Instruction::answer(json).with_key(page.revision))
     }
 
-    /// Returns the rows of `?items`, one per line, so that a watch can compare them as strings.
+    /// Returns the rows of `?items`, one per line, so that a watch can compare them as strings. After the line
+    /// `changed`, the rows are only those of the items that may have changed after the revision `since`.
     pub(crate) async fn items(self) -> Result<Instruction> {
         let path = self.call.bag_node()?;
-        let page = self
-            .store
-            .read(Read {
-                view: View::Cached,
-                ..read_of(&path, u16::MAX)
-            })
-            .await?;
+        if let Some(changed) = self.changed_children(&path).await?
+            && let Some(rows) = self.changed_items(&changed).await?
+        {
+            return Ok(Instruction::answer(rows).with_key(changed.revision));
+        }
+        let page = self.subtree(&path).await?;
         let mut rows = page.rows.into_iter();
         let mut lines = Vec::new();
         if let Some(top) = rows.next() {
@@ -86,12 +93,41 @@ impl Reader<'_> {
                 ..row
             });
             for (item, content) in contents(rows.collect())? {
-                let members = item_members(&list.child(&item.name)?, Some(&item.attributes));
-                let value = content_json(&content, &item.attributes);
-                lines.push(format!(r#"{{{members},"value":{value}}}"#));
+                lines.push(item_json(&list.child(&item.name)?, &item, &content));
             }
         }
         Ok(Instruction::answer(lines.join("\n")).with_key(page.revision))
+    }
+
+    async fn changed_children(self, path: &Path<'_>) -> Result<Option<ChangedChildren>> {
+        changed_children(self.store, path, self.call.since.as_deref()).await
+    }
+
+    /// Returns `None` if the store has changed between the reads of two items.
+    async fn changed_items(self, changed: &ChangedChildren) -> Result<Option<String>> {
+        let mut lines = vec!["changed".to_owned()];
+        for (at, label) in changed.labels.iter().enumerate() {
+            let path = changed.parent.child(label)?;
+            if at < changed.removed {
+                lines.push(format!("{{{}}}", item_members(&path, None)));
+                continue;
+            }
+            let page = self.subtree(&path).await?;
+            if page.revision != changed.revision {
+                return Ok(None);
+            }
+            let (item, content) = contents(page.rows)?.pop().ok_or_else(Failure::unexpected)?;
+            lines.push(item_json(&path, &item, &content));
+        }
+        Ok(Some(lines.join("\n")))
+    }
+
+    async fn subtree(self, path: &Path<'_>) -> Result<Page> {
+        let read = Read {
+            view: View::Cached,
+            ..read_of(path, u16::MAX)
+        };
+        self.store.read(read).await
     }
 
     pub(crate) async fn query(self) -> Result<Instruction> {
@@ -383,6 +419,12 @@ fn arguments(json: &str) -> Result<Attributes> {
         .into_iter()
         .map(|(name, member)| Ok((Name::new(&name)?, member.into_value().ok_or_else(wrong)?)))
         .collect()
+}
+
+fn item_json(path: &Path<'_>, item: &ReadRow, content: &Content) -> String {
+    let members = item_members(path, Some(&item.attributes));
+    let value = content_json(content, &item.attributes);
+    format!(r#"{{{members},"value":{value}}}"#)
 }
 
 fn missing(path: &Path<'_>) -> Failure {

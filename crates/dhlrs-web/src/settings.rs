@@ -14,8 +14,8 @@ use serde_json::json;
 use crate::failure::{Failure, Result};
 use crate::rejoin::OldSettings;
 
-/// The number of changes after which a checkpoint may replace the log. Watches never resume in a browser, so older
-/// changes are not needed.
+/// The number of changes in the replay window, and after which a checkpoint may replace the log. A watch that is further
+/// behind reads its whole list.
 const WINDOW_CHANGES_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
