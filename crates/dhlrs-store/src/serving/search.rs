@@ -208,8 +208,14 @@ impl Searches {
             self.rebuild(trees[1]);
             return self.live.touch_all(out);
         }
-        self.indexes.follow(trees, &revisions);
         self.failing.follow(trees, &revisions);
+        if self.indexes.is_empty() && self.live.len() == 0 {
+            return;
+        }
+        let revisions = Vec::from_iter(revisions);
+        let overlays = touched::replaced_overlays(trees[0], &revisions);
+        let revisions = revisions.iter().copied().chain([&overlays]);
+        self.indexes.follow(trees, &revisions);
         self.live.follow(trees, revisions, out);
     }
 

@@ -5,9 +5,9 @@ mod law;
 mod oracle;
 
 use asker::{Asker, index, search};
-use dhlrs_bag::{List, Value};
+use dhlrs_bag::{Edit, List, ResolverRef, Value};
 use dhlrs_store::Input;
-use dhlrs_store::{IndexedField, RequestId};
+use dhlrs_store::{Derived, IndexedField, RequestId};
 use dhlrs_wire::{RefusalKind, Request, Search, Searched};
 
 use crate::bench::{Bench, set};
@@ -322,7 +322,7 @@ fn an_index_does_not_hide_a_field_with_its_own_resolver() {
         let path = crate::bench::path("q.b.n");
         bench
             .write(vec![
-                dhlrs_bag::Edit::SetResolver {
+                Edit::SetResolver {
                     path,
                     resolver,
                     content: None,
@@ -336,10 +336,61 @@ fn an_index_does_not_hide_a_field_with_its_own_resolver() {
         let id = asker.send(&mut bench.store, Request::Search(Box::new(search)));
         asker.answer(&mut bench.store, id)
     };
-    let resolver = dhlrs_bag::ResolverRef::new(dhlrs_bag::Name::new("count").unwrap());
+    let resolver = ResolverRef::new(dhlrs_bag::Name::new("count").unwrap());
     assert_eq!(
         ask(&mut bench, Some(resolver)).unwrap_err().kind(),
         RefusalKind::Invalid
     );
     assert!(ask(&mut bench, None).is_ok());
+}
+
+#[test]
+fn a_list_marker_outdates_the_order_of_derived_records() {
+    let (mut bench, mut asker) = birds(0, &[]);
+    for at in ["birds.2", "birds.1"] {
+        let derived = Derived::new(at, ["unused"], |_| Ok(1)).unwrap();
+        bench.store.define(derived).unwrap();
+    }
+    bench.handle(Input::Tick);
+    let live = asker.watch(&mut bench.store, search("birds.*", "true", None));
+    let id = asker.again(&mut bench.store, &live);
+    assert_eq!(labels(&asker.result(&mut bench.store, id)), "2 1");
+    bench.set("birds?_json", "list");
+    asker.collect(&mut bench);
+    assert_eq!(asker.outdated, [live.token].into());
+    let id = asker.again(&mut bench.store, &live);
+    assert_eq!(labels(&asker.result(&mut bench.store, id)), "1 2");
+}
+
+#[test]
+fn resolved_records_leave_indexes_and_live_queries_with_their_overlay() {
+    let path = crate::bench::path("p.a");
+    let removal = Edit::Remove { path: path.clone() };
+    let other_resolver = Edit::SetResolver {
+        path,
+        resolver: Some(ResolverRef::new("remote".parse().unwrap())),
+        content: None,
+        attributes: None,
+        position: None,
+    };
+    for edit in [removal, other_resolver] {
+        for pattern in ["p.a.*", "p.a.y.*"] {
+            let (config, resolvers) = crate::bindings::configured();
+            let (mut bench, mut asker) = (Bench::of(config, resolvers), Asker::default());
+            index(&mut bench.store, pattern, &["z"]);
+            bench.set("p.a", Value::Null);
+            crate::bindings::resolve(&mut bench, "p.a", crate::bindings::branch());
+            let live = asker.watch(&mut bench.store, search(pattern, "true", None));
+            let id = asker.again(&mut bench.store, &live);
+            assert_ne!(asker.result(&mut bench.store, id).page.rows, []);
+            bench.write(vec![edit.clone().into()]).unwrap();
+            asker.collect(&mut bench);
+            let indexed = bench.store.indexes()[0].records;
+            assert_eq!(
+                (asker.outdated.len(), indexed),
+                (1, 0),
+                "{pattern}: {edit:?}"
+            );
+        }
+    }
 }

@@ -45,6 +45,10 @@ impl Indexes {
         })
     }
 
+    pub(super) const fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     pub(crate) fn rebuild(&mut self, tree: &Tree) {
         self.all.iter_mut().for_each(|index| index.rebuild(tree));
     }

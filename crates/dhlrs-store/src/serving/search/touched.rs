@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Change, ChangeKind, Shown, Tree, marks};
+use dhlrs_bag::{Change, ChangeKind, Changes, Meta, Shown, Tree, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
 /// The published tree before and after some changes.
@@ -77,6 +77,30 @@ impl<'a> Touched<'a> {
                     trees.map(|tree| tree.node(path).is_some_and(marks::is_marked_list));
                 was != is
             })
+    }
+}
+
+/// Returns a `Replace` for each write to a bag node that had an overlay. The change of such a write describes only the
+/// stored content, but the write can also remove or reorder the records in the overlay.
+pub(super) fn replaced_overlays(before: &Tree, revisions: &[&Changes]) -> Changes {
+    use ChangeKind::{Insert, Remove, Replace, Value, ValueAndAttributes};
+    let list = revisions
+        .iter()
+        .flat_map(|changes| &changes.list)
+        .filter(|change| matches!(change.kind, Insert | Remove | Value | ValueAndAttributes))
+        .filter(|change| {
+            before
+                .node(&change.path)
+                .is_some_and(|node| node.has_overlay())
+        })
+        .map(|change| Change {
+            kind: Replace,
+            ..change.clone()
+        });
+    Changes {
+        meta: Meta::default(),
+        list: list.collect(),
+        transaction: false,
     }
 }
 
