@@ -227,8 +227,10 @@ impl Derivations {
         }
         let mut due = Due::new();
         self.mark(changes, &mut due);
-        // A value that could not be placed in the tree earlier may fit now.
-        let homeless = self.list.iter().filter(|(_, one)| one.at.is_none());
+        // A value that could not be placed in the tree earlier may fit now. A new resolver on an ancestor removes a
+        // value, although that change does not match the value's path.
+        let is_shown = |one: &Derivation| one.at.is_some_and(|id| bag.node_by_id(id).is_some());
+        let homeless = self.list.iter().filter(|(_, one)| !is_shown(one));
         due.extend(homeless.map(|(key, one)| (one.rank, *key)));
         // The node that holds a derived value may have been moved. No derived value is defined at the new path, so
         // remove the overlay there.

@@ -152,3 +152,18 @@ fn a_path_may_come_back_out_of_a_bound_node() {
     let rows = page(bench.answer(id).expect("nobody is asked").unwrap()).rows;
     assert_eq!(rows[0].value, Some(3.into()));
 }
+
+#[test]
+fn a_derived_value_outlasts_a_new_resolver_on_its_parent() {
+    let mut bench = bench("sums.total");
+    let edit = Edit::SetResolver {
+        path: path("sums"),
+        resolver: Some(dhlrs_bag::ResolverRef::new("remote".parse().unwrap())),
+        content: None,
+        attributes: None,
+        position: None,
+    };
+    bench.set("sums?id", 1);
+    bench.write(vec![edit.into()]).unwrap();
+    assert_eq!(bench.shown("sums.total").as_deref(), Some("3"));
+}
