@@ -222,7 +222,7 @@ fn a_card_is_found_among_many_blocks_of_other_cards() {
         for (bag, stamp) in [("todo", stamps[card]), ("done", stamps[card + 1])] {
             let tree = reducer.branch_at(stamp, &[label(bag), label(&name)], None, 1);
             let tree = tree.unwrap();
-            let shown = |field| tree.get(&*format!("{bag}.{name}.{field}")).unwrap();
+            let shown = |field| tree.get(&format!("{bag}.{name}.{field}")).unwrap();
             assert_eq!(shown("n").as_int(), card.try_into().ok());
             assert_eq!(shown("views").as_int(), Some(2));
         }
