@@ -434,7 +434,12 @@ fn list_edit(dice: &mut Dice) -> Edit {
     let list = "top.list".parse().unwrap();
     let item = format!("top.list.#{}", dice.roll(4)).parse().unwrap();
     let position = Position::At(dice.roll(4).cast_signed());
-    match dice.roll(6) {
+    match dice.roll(7) {
+        // Without its mark, a list has the stored order of its children.
+        6 => Edit::set(
+            "top.list?_json".parse().unwrap(),
+            *dice.pick(&["list", "object"]).unwrap(),
+        ),
         0 | 1 => {
             let items = (0..4).map(|_| record(dice.roll(6)));
             Edit::document(list, Action::set(Document::List(items.collect())))

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::marks::Shape;
 use dhlrs_bag::{
     Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, NodeId, Position, Snapshot,
-    Value,
+    Value, marks,
 };
 use dhlrs_path::Path;
 use dhlrs_wire::ChangedRow;
@@ -21,6 +20,8 @@ pub(crate) struct TreeDifference<'a> {
     open: Vec<OpenBag<'a>>,
     /// The roots of regions that the edits move.
     moved: BTreeSet<NodeId>,
+    /// The paths that the rows so far mark as lists.
+    lists: BTreeSet<Path<'static>>,
 }
 
 struct OpenBag<'a> {
@@ -29,8 +30,6 @@ struct OpenBag<'a> {
     present: Option<BagNode<'a>>,
     /// The labels of the bag's children that also appear in the rows.
     kept: BTreeSet<Label>,
-    /// Whether the rows mark the bag as a list. A position would give an item a new rank, in place of the one in its row.
-    is_list: bool,
     /// The position of the next row in the bag.
     next: Position,
     /// The index after the last child that stays in place. A later row for an earlier child moves that child.
@@ -44,6 +43,7 @@ impl<'a> TreeDifference<'a> {
             edits: Vec::new(),
             open: Vec::new(),
             moved: BTreeSet::new(),
+            lists: BTreeSet::new(),
         }
     }
 
@@ -87,8 +87,7 @@ impl<'a> TreeDifference<'a> {
                     .map(|node| node.index())
                     .filter(|index| *index >= bag.settled);
                 bag.settled = staying.map_or(bag.settled, |index| index + 1);
-                let position = (staying.is_none() && bag.present.is_some() && !bag.is_list)
-                    .then_some(position);
+                let position = (staying.is_none() && bag.present.is_some()).then_some(position);
                 self.compare(path, present, true, position, (value, attributes));
             }
         }
@@ -133,6 +132,39 @@ impl<'a> TreeDifference<'a> {
         path: Path<'static>,
         present: Option<BagNode<'a>>,
         is_whole: bool,
+        position: Option<Position>,
+        (value, attributes): (Option<Value>, Attributes),
+    ) {
+        if is_list(&attributes) {
+            self.lists.insert(path.clone());
+        }
+        // In a list, a position gives the item a new rank. A later row with the source's rank would then be out of order.
+        let rank = (position.is_some() && self.may_be_in_list(&path)).then(|| {
+            let rank = attributes.get(marks::POSITION).cloned().unwrap_or_default();
+            Edit::SetAttributes {
+                path: path.clone(),
+                attributes: marks::attribute(marks::POSITION, rank),
+            }
+        });
+        self.write(path, present, is_whole, position, (value, attributes));
+        self.edits.extend(rank.map(GuardedEdit::from));
+    }
+
+    fn may_be_in_list(&self, path: &Path<'_>) -> bool {
+        path.parent().is_some_and(|bag| {
+            let was_list = self
+                .tree
+                .stored_node(&bag)
+                .is_some_and(|bag| is_list(bag.attributes()));
+            was_list || !self.lists.is_empty() && self.lists.contains(&bag.into_owned())
+        })
+    }
+
+    fn write(
+        &mut self,
+        path: Path<'static>,
+        present: Option<BagNode<'a>>,
+        is_whole: bool,
         mut position: Option<Position>,
         (value, attributes): (Option<Value>, Attributes),
     ) {
@@ -146,7 +178,6 @@ impl<'a> TreeDifference<'a> {
                 path: path.clone(),
                 present,
                 kept: BTreeSet::new(),
-                is_list: Shape::of(&attributes) == Some(Shape::List),
                 next: Position::First,
                 settled: 0,
             });
@@ -198,4 +229,8 @@ impl<'a> TreeDifference<'a> {
             self.edits.push(Edit::Remove { path }.into());
         }
     }
+}
+
+fn is_list(attributes: &Attributes) -> bool {
+    marks::Shape::of(attributes) == Some(marks::Shape::List)
 }

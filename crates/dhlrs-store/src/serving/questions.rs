@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Position, Snapshot, WalkPosition, marks};
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Position, Snapshot, WalkPosition};
 use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision, WritePurpose};
 
@@ -234,9 +234,7 @@ fn top(
         Some(node) => ChangedRow::Top {
             path: path.clone(),
             is_whole,
-            // A position would give a list item a new rank, in place of the one in its attributes.
-            position: (is_placed && !node.parent().is_some_and(marks::is_marked_list))
-                .then(|| position_of(node)),
+            position: is_placed.then(|| position_of(node)),
             value: node.stored_value().cloned(),
             attributes: node.attributes().clone(),
         },
