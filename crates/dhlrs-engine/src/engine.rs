@@ -315,6 +315,12 @@ impl Engine {
         self.stores.memory()
     }
 
+    /// Returns the memory below the limit that no store uses. `None`: there is no limit.
+    #[must_use]
+    pub fn spare_memory_bytes(&self) -> Option<u64> {
+        self.stores.spare_memory_bytes()
+    }
+
     /// Whether an established connection is encrypted. `None`: the connection is not established, or has ended.
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {

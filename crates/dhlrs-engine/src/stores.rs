@@ -81,6 +81,10 @@ impl Stores {
         }
     }
 
+    pub(crate) fn spare_memory_bytes(&self) -> Option<u64> {
+        self.budget.spare_bytes()
+    }
+
     pub(crate) fn memory_problem(&self) -> Option<Problem> {
         self.budget.problem(&self.table)
     }

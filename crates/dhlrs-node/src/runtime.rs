@@ -6,6 +6,7 @@ pub(crate) mod function_tasks;
 pub(crate) mod log_limit;
 pub(crate) mod opening;
 pub(crate) mod outputs;
+mod replay_lease;
 pub(crate) mod resolver_tasks;
 mod stopwatch;
 pub(crate) mod watchdog;

@@ -34,6 +34,7 @@ use crate::runtime::desk::Desk;
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::opening::Opener;
+use crate::runtime::replay_lease::ReplayLease;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 use crate::runtime::work::SWEEP_MS;
@@ -110,8 +111,8 @@ pub(crate) struct State {
     pub(crate) replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
     /// Like `replays`, for callers with a scope, so that nobody else waits for them.
     pub(crate) scoped_replays: Arc<tokio::sync::Mutex<dhlrs_store::ReplayCache>>,
-    /// When both caches of replays are emptied. `None`: no replay has begun since they were.
-    pub(crate) replays_expire: Option<Instant>,
+    /// `None`: no replay has begun since both caches were emptied.
+    pub(crate) replay_lease: Option<ReplayLease>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,
@@ -152,7 +153,7 @@ impl State {
             work: JoinSet::new(),
             replays: Arc::default(),
             scoped_replays: Arc::default(),
-            replays_expire: None,
+            replay_lease: None,
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
             last_link: 0,
             outputs: Vec::new(),
@@ -181,6 +182,8 @@ impl Driver {
     async fn serve(&mut self) -> oneshot::Sender<()> {
         let mut look = interval(Duration::from_millis(LOOK_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut leases = interval(Duration::from_millis(LOOK_MS));
+        leases.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut sweep = interval(Duration::from_millis(SWEEP_MS));
         sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -193,11 +196,6 @@ impl Driver {
             self.end_turn();
             let wake_ms = self.engine.next_wake_ms();
             let wake = sleep_until(self.clock.look_at(wake_ms.unwrap_or(u64::MAX)));
-            let expire = self.state.replays_expire;
-            let expired = async move {
-                sleep_until(expire?).await;
-                Some(())
-            };
             tokio::select! {
                 Some(input) = self.from_disks.recv() => self.disk_input(input),
                 Some(command) = self.commands.recv() => {
@@ -223,15 +221,19 @@ impl Driver {
                 Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => self.worked(done),
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
-                Some(()) = expired, if expire.is_some() => self.empty_replay_caches(),
+                _ = leases.tick(), if self.state.replay_lease.is_some() => self.check_replay_lease(),
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
                 _ = sweep.tick(), if !self.desks.is_empty() || !self.functions.is_empty() => self.sweep_calls(),
             }
         }
     }
 
-    fn empty_replay_caches(&mut self) {
-        self.state.replays_expire = None;
+    fn check_replay_lease(&mut self) {
+        let spare_bytes = self.engine.spare_memory_bytes();
+        let has_ended = |lease: &mut ReplayLease| lease.has_ended(Instant::now(), spare_bytes);
+        if self.state.replay_lease.take_if(has_ended).is_none() {
+            return;
+        }
         for cache in [&self.state.replays, &self.state.scoped_replays].map(Arc::clone) {
             self.state.work.spawn(async move {
                 let mut cache = cache.lock_owned().await;

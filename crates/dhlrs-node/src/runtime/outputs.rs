@@ -1,7 +1,6 @@
 //! Passes each output of the engine to the task or thread that executes it, without waiting.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use dhlrs_bag::Snapshot;
@@ -17,9 +16,7 @@ use crate::mailbox::command::{AdminCall, Dial, DialEnd, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::runtime::driver::{Connection, Driver};
 use crate::runtime::function_tasks::FunctionCall;
-
-/// The time after a replay at which the node frees the indexes and trees of all replays.
-const REPLAY_CACHE_TIME: Duration = Duration::from_mins(10);
+use crate::runtime::replay_lease::ReplayLease;
 
 impl Connection {
     /// Passes the unsent frames to the connection's task. Returns `false` if the queue is full.
@@ -164,8 +161,11 @@ impl Driver {
             // read.
             Output::Work { work, .. } if work.is_read() && self.commands.is_closed() => {}
             Output::Work { store, work } if work.is_replay() => {
-                let expire = tokio::time::Instant::now() + REPLAY_CACHE_TIME;
-                self.state.replays_expire.get_or_insert(expire);
+                let lease = ReplayLease::new(
+                    tokio::time::Instant::now(),
+                    self.engine.spare_memory_bytes(),
+                );
+                self.state.replay_lease.get_or_insert(lease);
                 let cache = if work.is_scoped_replay() {
                     self.state.scoped_replays.clone()
                 } else {

@@ -1,6 +1,6 @@
 //! The candidates of `in`, `or`, `starts_with` and `$label ==`: several ranges of indexes, and single records.
 //!
-//! A union stands in for a scan, and must give its notes. So it is used only if the indexes prove that the tests have
+//! A union stands in for a scan, and must give the notes on its own tests. So it is used only if the indexes prove that they have
 //! no type mismatch, and it yields its records in the order of a scan.
 
 use dhlrs_bag::{BagNode, marks};

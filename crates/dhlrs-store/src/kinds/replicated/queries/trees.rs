@@ -107,10 +107,15 @@ impl Replicated {
 
     /// Reads the tree after the events up to this timestamp.
     fn past(&self, state: &State, caller: Caller, stamp: Stamp, read: Read) -> LongRead {
-        let reducer = self.replica.reducer.snapshot_of_past();
+        let labels = branch_labels(&caller, &read)
+            .filter(|_| stamp >= self.replica.reducer.compacted_upto());
+        let reducer = if labels.is_some() {
+            self.replica.reducer.snapshot_of_past()
+        } else {
+            self.replica.reducer.snapshot_of_history()
+        };
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
         let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
-        let labels = branch_labels(&caller, &read).filter(|_| kept.is_none());
         let node = present.node(&path_of(&read).without_query());
         let followed = node.filter(|_| !caller.is_scoped());
         let followed = followed.and_then(|node| self.replica.home(node.id()));
