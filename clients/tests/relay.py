@@ -28,6 +28,8 @@ class Relay(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.node = node_url.removeprefix("http://")
         self.random = random.Random(seed)
+        # A socket needs so few messages that chance alone may leave a fault out.
+        self.first_faults = [fault for kind in FAULTS for fault in (kind, None)]
         self.faults = Counter()
         self.batch_node = (batch_url or node_url).removeprefix("http://")
         self.batch_fault = batch_fault
@@ -77,6 +79,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.server.on_request(request)
         draw = self.server.random
         fault = draw.choice(FAULTS) if draw.random() < _FAULT_SHARE else None
+        with contextlib.suppress(IndexError):
+            fault = self.server.first_faults.pop()
         if self.server.batch_fault:
             fault = self.server.batch_fault if is_batch else None
         if is_batch:

@@ -46,14 +46,14 @@ pub(super) struct Nginx {
 }
 
 impl Nginx {
-    pub(super) fn start(world: &World, node: &mut Server, server_name: &str) -> Self {
+    pub(super) fn start(world: &World, node: &Server, http: &str, server_name: &str) -> Self {
         let [port, tls_port] = free_ports().unwrap();
         let address = format!("127.0.0.1:{port}");
         let additions = ADDITIONS
             .replace("PLAIN", &address)
             .replace("LINKS", node.url.trim_start_matches("ws://"));
         let site = repository_file("packaging/nginx.conf")
-            .replace("127.0.0.1:7480", &node.http_address())
+            .replace("127.0.0.1:7480", http)
             .replace("db.example.org", server_name)
             .replace(
                 "listen 443",
@@ -98,7 +98,8 @@ impl Proxied {
         let world = World::new();
         private_file(&world, "tokens", &format!("{TOKEN} write\n"));
         let mut node = world.serve(&words(&format!("--http 127.0.0.1:0 {options}")));
-        let nginx = Nginx::start(&world, &mut node, server_name);
+        let http = node.http_address();
+        let nginx = Nginx::start(&world, &node, &http, server_name);
         Self {
             _processes: (nginx.process, node),
             address: nginx.address,

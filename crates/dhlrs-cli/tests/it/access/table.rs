@@ -284,7 +284,7 @@ async fn differences(lines: &str, letters: &str, node_letter: char) -> Vec<Strin
         "--name near/main --store main=replicated --store other --require-auth --access keys --http 127.0.0.1:0 \
          --http-tokens tokens --http-jwt jwt --connect {} --allow {} --allow {}", far.url, far.key, admin.key())));
     let address = near.http_address();
-    let nginx = Nginx::start(&world, &mut near, "localhost");
+    let nginx = Nginx::start(&world, &near, &address, "localhost");
     near.dhlrs(&world, &["wait", "far/main/main"]).ok();
     let (user, admin) = (
         client(&near.url, user).await,
