@@ -317,8 +317,12 @@ impl Administration {
             return Ok(());
         }
         let is_everywhere = places.is_empty() || lines.is_empty() && change.has_changed;
-        let is_meant =
-            |store: &StoreName| is_everywhere || places.iter().any(|place| place.store == *store);
+        let is_meant = |store: &StoreName| {
+            is_everywhere
+                || places
+                    .iter()
+                    .any(|place| place.store.matches(store.as_str()))
+        };
         self.stores.trim_grants(key, &lines, is_meant, change).await
     }
 

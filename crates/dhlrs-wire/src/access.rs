@@ -8,6 +8,7 @@ mod key_line;
 mod permit;
 mod principal;
 mod rights;
+mod store_prefix;
 
 pub use admin::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, JoinedStore, MemberOutcome, Welcome,
@@ -18,3 +19,4 @@ pub use key_line::{Holder, KeyLine, holder_name};
 pub use permit::{Permit, PermitPlace, Right, words_of_lines};
 pub use principal::{AccessScope, Principal, PrincipalKind};
 pub use rights::{KeyRights, Removals, writable_paths};
+pub use store_prefix::{StorePrefix, StoreSelector, name_of_claim};

@@ -74,13 +74,16 @@ impl Removal {
     }
 
     fn concerns(&self, principal: &Principal) -> bool {
-        let scope = principal.scope(Right::Read, true);
+        let overlaps = |held: &PermitPlace, place: &PermitPlace| {
+            (held.store.includes(&place.store) || place.store.includes(&held.store))
+                && (held.path.starts_with(&place.path) || place.path.starts_with(&held.path))
+        };
+        let permits = principal.permits().iter();
+        let mut held = permits
+            .filter(|permit| permit.right >= Right::Read)
+            .flat_map(|permit| &permit.places);
         self.places.is_empty()
-            || self.places.iter().any(|PermitPlace { store, path }| {
-                scope.covers(store, path)
-                    || scope
-                        .places_in(store.as_str())
-                        .any(|held| held.starts_with(path))
-            })
+            || principal.scope(Right::Read, true).has_all_stores()
+            || held.any(|held| self.places.iter().any(|place| overlaps(held, place)))
     }
 }

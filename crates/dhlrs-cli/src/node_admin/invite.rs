@@ -48,18 +48,13 @@ pub(crate) async fn invite(
             json,
         );
     }
-    let is_replicated = |name: &str| {
-        status
-            .stores
-            .iter()
-            .any(|store| store.name == name && store.authority == "replicated")
-    };
+    let replicated = status.stores.iter();
+    let replicated = replicated.filter(|store| store.authority == "replicated");
+    let replicated = Vec::from_iter(replicated.map(|store| store.name.as_str()));
     if args.app.is_some()
-        && !args
-            .read
-            .iter()
-            .chain(&args.write)
-            .any(|place| place.path.is_root() && is_replicated(place.store.as_str()))
+        && !args.read.iter().chain(&args.write).any(|place| {
+            place.path.is_root() && replicated.iter().any(|name| place.store.matches(name))
+        })
     {
         return Err(Failure::new(
             FailureKind::Usage,
@@ -75,8 +70,8 @@ pub(crate) async fn invite(
         });
     let permits = Vec::from_iter(permits.into_iter().filter(Permit::has_places));
     let places = permits.iter().flat_map(|permit| &permit.places);
-    for store in BTreeSet::from_iter(places.map(|place| &place.store)) {
-        if is_replicated(store.as_str()) {
+    for store in BTreeSet::from_iter(places.filter_map(|place| place.store.name())) {
+        if replicated.contains(&store.as_str()) {
             note_limits_of_copy(client, store, &permits, json).await?;
         }
     }

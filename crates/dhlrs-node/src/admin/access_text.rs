@@ -173,11 +173,7 @@ impl AccessText {
                 Holder::Key(key, _) => line.key == *key,
                 Holder::Name(name) => line.name.as_ref() == Some(name),
             };
-            let is_named = |held: &PermitPlace| {
-                places
-                    .iter()
-                    .any(|place| place.covers(&held.store, &held.path))
-            };
+            let is_named = |held: &PermitPlace| places.iter().any(|place| place.includes(held));
             !(is_of_holder && (places.is_empty() || line.permit.places.iter().any(is_named)))
         });
         self.change(|line| {
@@ -185,19 +181,16 @@ impl AccessText {
                 return true;
             }
             let had_places = line.permit.has_places();
-            line.permit.places.retain(|held| {
-                !places
-                    .iter()
-                    .any(|place| place.covers(&held.store, &held.path))
-            });
+            line.permit
+                .places
+                .retain(|held| !places.iter().any(|place| place.includes(held)));
             // A line that lost its last scope would apply everywhere.
             !places.is_empty() && line.permit.has_places() == had_places
         });
         for line in self.lines().filter(|line| keys.contains(&line.key)) {
-            if let Some(place) = places
-                .iter()
-                .find(|place| line.permit.covers(&place.store, &place.path))
-            {
+            let held = &line.permit.places;
+            let is_held = |place| held.is_empty() || held.iter().any(|held| held.includes(place));
+            if let Some(place) = places.iter().find(|place| is_held(place)) {
                 let message = format!(
                     "nothing was removed, because {place} is a part of `{}`: to keep its other parts, edit the access file, and narrow any grant with `dhlrs grant`",
                     line.permit

@@ -275,7 +275,7 @@ impl NodeHandle {
         let local = permits.into_iter().filter(|permit| !permit.reaches_nodes);
         let stores = local
             .flat_map(|permit| &permit.places)
-            .map(|place| &place.store);
+            .filter_map(|place| place.store.name());
         stores.filter(|store| !self.has_store(store)).collect()
     }
 

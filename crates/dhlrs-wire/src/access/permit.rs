@@ -5,6 +5,8 @@ use std::str::{FromStr, SplitWhitespace};
 
 use dhlrs_path::{Path, Step, StoreName};
 
+use super::StoreSelector;
+
 const NODES: &str = "nodes";
 /// The rights that cannot be scopes. `work` can, because stores with that name are older than the right.
 const RIGHTS: [&str; 3] = ["read", "write", "admin"];
@@ -20,7 +22,7 @@ pub enum Right {
     Admin,
 }
 
-/// `read|write|admin [nodes] [STORE[/PATH]]...`, or `work [STORE[/FUNCTION]]...`
+/// `read|write|admin [nodes] [STORE[/PATH]]...`, or `work [STORE[/FUNCTION]]...`. `STORE` can be `PREFIX*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permit {
     pub right: Right,
@@ -33,7 +35,7 @@ pub struct Permit {
 /// The scope of a permit: a bag node and its descendants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PermitPlace {
-    pub store: StoreName,
+    pub store: StoreSelector,
     /// The path of the bag node. It consists only of labels.
     pub path: Path<'static>,
 }
@@ -162,7 +164,7 @@ impl Permit {
     pub fn places_in(&self, store: &str) -> impl Iterator<Item = &Path<'static>> {
         self.places
             .iter()
-            .filter(move |place| place.store.as_str() == store)
+            .filter(move |place| place.store.matches(store))
             .map(|place| &place.path)
     }
 
@@ -195,8 +197,17 @@ impl PermitPlace {
     /// Whether this scope contains a path. A `#` step can escape a subtree, but not the store.
     #[must_use]
     pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
-        self.store == *store
-            && (self.path.is_root() || path.starts_with(&self.path) && has_only_labels(path))
+        self.store.matches(store.as_str()) && self.covers_path(path)
+    }
+
+    /// Whether this scope contains all of another one.
+    #[must_use]
+    pub fn includes(&self, other: &Self) -> bool {
+        self.store.includes(&other.store) && self.covers_path(&other.path)
+    }
+
+    fn covers_path(&self, path: &Path<'_>) -> bool {
+        self.path.is_root() || path.starts_with(&self.path) && has_only_labels(path)
     }
 }
 
@@ -219,7 +230,7 @@ impl FromStr for PermitPlace {
                 Ok(Self { store, path })
             }
             _ => Err(
-                "a scope must be STORE or STORE/PATH, with dots between labels, and without `#`, `*`, `?` and spaces",
+                "a scope must be STORE or STORE/PATH, with dots between labels, and without `#`, `*`, `?` and spaces. Only the name of the store can end in `*`, as in tech-*",
             ),
         }
     }
@@ -228,12 +239,12 @@ impl FromStr for PermitPlace {
 impl fmt::Display for PermitPlace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The slash distinguishes a store name from a keyword of the access file.
-        match self.path.is_root()
-            && self.store.as_str() != NODES
-            && !RIGHTS.contains(&self.store.as_str())
-        {
-            true => self.store.fmt(f),
-            false => write!(f, "{}/{}", self.store, self.path),
+        let is_keyword =
+            |name: &StoreName| name.as_str() == NODES || RIGHTS.contains(&name.as_str());
+        if self.path.is_root() && !self.store.name().is_some_and(is_keyword) {
+            self.store.fmt(f)
+        } else {
+            write!(f, "{}/{}", self.store, self.path)
         }
     }
 }

@@ -110,8 +110,10 @@ impl Principal {
     #[must_use]
     pub fn may_write_rules(&self, store: &StoreName, is_here: bool) -> bool {
         use PrincipalKind::{Anonymous, Jwt, Token};
-        let mut places = self.scope(Right::Write, is_here).places_in(store.as_str());
-        !matches!(self.kind, Token | Jwt | Anonymous) || places.next().is_some()
+        let permits = self.scope(Right::Write, is_here).permits();
+        let mut places = permits.flat_map(|permit| &permit.places);
+        !matches!(self.kind, Token | Jwt | Anonymous)
+            || places.any(|place| place.store.name() == Some(store))
     }
 
     /// Whether the principal may fetch and settle the calls of a function, in a rule store of this node. A writer of the
