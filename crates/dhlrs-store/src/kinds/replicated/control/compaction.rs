@@ -36,7 +36,9 @@ pub(crate) struct Marking {
     marked_ms: Option<u64>,
     /// The number of bag nodes in the store at the last check.
     nodes_at_look: u64,
-    /// The number of successive checks that found nothing to compact.
+    /// The result of [`Replicated::progress`] at the last check.
+    progress_at_look: (u64, u64),
+    /// The number of successive checks that found nothing new to compact.
     quiet_looks: u8,
     /// Whether a trial compaction is running.
     is_trying: bool,
@@ -55,10 +57,19 @@ impl Replicated {
 
     /// Resumes the frequent checks if an idle store has new events.
     pub(crate) fn resume_looks(&mut self, now: Time) {
-        if self.marking.quiet_looks >= IDLE_LOOKS && self.replica.reducer.wants_mark() {
+        if self.marking.quiet_looks >= IDLE_LOOKS
+            && self.progress() != self.marking.progress_at_look
+            && self.replica.reducer.wants_mark()
+        {
             self.marking.quiet_looks = 0;
             self.marking.next_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
         }
+    }
+
+    /// Returns two counts, which change with new control records and new events.
+    fn progress(&self) -> (u64, u64) {
+        let reducer = &self.replica.reducer;
+        (reducer.control_number(), reducer.events_since_mark())
     }
 
     /// Starts compaction if it is due and this process holds the root key.
@@ -119,24 +130,15 @@ impl Replicated {
     }
 
     fn is_mark_due(&mut self, cx: &ReplicaContext<'_>, now: Time) -> bool {
-        let marking = &mut self.marking;
-        let is_early = marking.next_look_ms.is_some_and(|at| at > now.monotonic_ms);
-        if is_early || self.replica.replication.keeper.is_none() || marking.keeps_history {
+        let is_early = self.marking.next_look_ms > Some(now.monotonic_ms);
+        let Some(keeper) = &self.replica.replication.keeper else {
+            return false;
+        };
+        if is_early || self.marking.keeps_history {
             return false;
         }
-        let wants_mark = self.replica.reducer.wants_mark();
-        let is_quiet = !wants_mark && self.replica.reducer.control_number() > 0;
-        marking.quiet_looks = if is_quiet {
-            marking.quiet_looks.saturating_add(1)
-        } else {
-            0
-        };
-        let pause_ms = if marking.quiet_looks < IDLE_LOOKS {
-            MARK_LOOK_MS
-        } else {
-            IDLE_LOOK_MS
-        };
-        marking.next_look_ms = Some(now.monotonic_ms.saturating_add(pause_ms));
+        let (progress, wants_mark) = (self.progress(), self.replica.reducer.wants_mark());
+        let marking = &mut self.marking;
         let is_first = marking.marked_ms.is_none();
         let marked_ms = *marking.marked_ms.get_or_insert(now.monotonic_ms);
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
@@ -151,6 +153,23 @@ impl Replicated {
         } else {
             grown < IMPORT_NODES_MIN && since_ms >= rest_ms
         };
+        // A store is idle too while it waits for its interval or for an absent writer, as most stores of a template do.
+        let is_unchanged = std::mem::replace(&mut marking.progress_at_look, progress) == progress;
+        let is_quiet = progress.0 > 0 && (!wants_mark || is_unchanged && is_rested);
+        marking.quiet_looks = if is_quiet {
+            marking.quiet_looks.saturating_add(1)
+        } else {
+            0
+        };
+        let pause_ms = if marking.quiet_looks < IDLE_LOOKS {
+            MARK_LOOK_MS
+        } else {
+            let due_ms = keeper.mark_interval_ms.checked_sub(since_ms);
+            let waits = [due_ms, keeper.evict_after_ms].into_iter().flatten();
+            let waits = waits.filter(|_| wants_mark);
+            waits.fold(IDLE_LOOK_MS, u64::min).max(MARK_LOOK_MS)
+        };
+        marking.next_look_ms = Some(now.monotonic_ms.saturating_add(pause_ms));
         // A single event can remove or replace much data, which only compaction frees.
         let is_urgent = is_rested && cx.state.memory.pressure != MemoryPressure::Normal;
         !marking.is_trying
