@@ -167,7 +167,7 @@ pub enum Command {
     /// Lists, adds or removes access rights on a running node
     #[command(after_help = examples::ACCESS)]
     Access(AccessArgs),
-    /// Adds a store to a running node
+    /// Adds a store to a running node, or deletes one
     #[command(after_help = examples::STORE)]
     Store(AddStoreArgs),
     /// Repairs or accepts the loss of changes that a forward or a publication dropped

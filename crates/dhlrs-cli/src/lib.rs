@@ -58,4 +58,5 @@ pub use values::moment::parse_moment;
 pub use values::position::parse_position;
 pub use values::size::parse_bytes;
 pub use values::target::{ListTarget, PathTarget, PatternTarget, StoreTarget, WatchTarget};
+pub use values::template::{ServedStore, TemplateOption};
 pub use values::{column_types, literal};

@@ -11,3 +11,4 @@ pub(crate) mod moment;
 pub(crate) mod position;
 pub(crate) mod size;
 pub(crate) mod target;
+pub(crate) mod template;

@@ -133,7 +133,7 @@ impl AccessList {
 }
 
 impl Trust {
-    fn new(principal: Principal, names: BTreeSet<NodeName>) -> Self {
+    pub(crate) fn new(principal: Principal, names: BTreeSet<NodeName>) -> Self {
         let principal = Arc::new(principal);
         let limit = (!principal.is_unlimited()).then(|| {
             Arc::new(Limit {

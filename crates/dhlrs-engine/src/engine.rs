@@ -17,7 +17,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
 use dhlrs_rules::FunctionOptions;
 use dhlrs_store::{Authority, Keys, Neighbour, Ruling, Store, StoreError};
-use dhlrs_wire::access::{Holder, Principal};
+use dhlrs_wire::access::{Holder, Permit, Principal, StorePrefix};
 use dhlrs_wire::{BlobReply, KnownName, Refusal, Reply};
 
 use crate::blobs::Blobs;
@@ -126,6 +126,7 @@ impl Engine {
         let due = [
             self.peers.links().deadline(),
             self.peers.next_round_ms(),
+            self.peers.next_expiry_ms(),
             self.requests.pending().next_deadline_ms(),
             self.requests.probes.next_wake_ms(),
             self.writer.next_wake_ms(),
@@ -233,6 +234,29 @@ impl Engine {
 
     pub fn stores(&self) -> impl Iterator<Item = &Store> {
         self.stores.iter().map(|(_, store)| store)
+    }
+
+    /// Returns the stores in which the permits give a right, sorted by name. It visits no other store.
+    pub fn stores_in(&self, permits: &[Permit]) -> impl Iterator<Item = &Store> {
+        let names = self.stores.names_in(permits).into_iter();
+        names.filter_map(|name| self.stores.get(&name))
+    }
+
+    /// Counts the stores with a prefix.
+    #[must_use]
+    pub fn count_stores(&self, prefix: &StorePrefix) -> usize {
+        self.stores.with_prefix(prefix).count()
+    }
+
+    /// Makes a write to a missing store with one of these prefixes cause an [`Output::CreateStore`].
+    pub fn set_templates(&mut self, prefixes: Vec<StorePrefix>) {
+        self.stores.templates = prefixes;
+    }
+
+    /// Returns a rule store that reads this store.
+    #[must_use]
+    pub fn reader_of(&self, store: &StoreName) -> Option<StoreName> {
+        self.stores.followers(store).pop()
     }
 
     /// Notes the neighbour that has answered at one of the URLs that the process connects to.
@@ -412,8 +436,10 @@ impl Engine {
         if !store.status().forwards.is_empty() {
             self.problems_at_ms.get_or_insert(0);
         }
-        self.replication.add_store(store.address().store().clone());
-        self.stores.add(store);
+        let name = store.address().store();
+        let is_of_template = self.requests.new_stores.contains_key(name);
+        self.replication.add_store(name.clone());
+        self.stores.add(store, is_of_template);
     }
 }
 

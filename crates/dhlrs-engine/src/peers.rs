@@ -4,6 +4,7 @@ mod announcements;
 mod blob_slices;
 mod gate;
 pub(crate) mod lane;
+mod loans;
 mod other_versions;
 mod partial_pieces;
 pub(crate) mod relaying;
@@ -264,6 +265,8 @@ impl Peers {
     ) {
         let approach = self.links.approach(link);
         let trust = self.gate.trust(&peer.key, approach);
+        // Only a dialled peer may sync without a right. Any other has lost its sign-in during the handshake.
+        let trust = trust.filter(|trust| approach != Approach::Unknown || !trust.only_syncs());
         let is_dialled = matches!(approach, Approach::Dialled | Approach::DialledOwnUser);
         let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let neighbour = Neighbour {

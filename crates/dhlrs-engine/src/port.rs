@@ -139,6 +139,28 @@ pub enum Input {
     /// The current content of the access file. After the first such input, peers that this process dials also need a
     /// right.
     Access(AccessList),
+    /// Gives a key the rights of a signed-in user for a time. It replaces the key's earlier loan.
+    Lend {
+        /// The key, and the only name that it may use.
+        peer: Peer,
+        principal: Principal,
+        for_ms: u64,
+    },
+    /// Ends the loan of a key. `None`: of all keys.
+    EndLoan(Option<PublicKey>),
+    /// Answers [`Reply::IsReplica`](dhlrs_wire::Reply::IsReplica) once the store exists, which a template may create now.
+    UseStore {
+        call: CallId,
+        store: StoreName,
+        timeout_ms: u64,
+    },
+    /// The answer to an [`Output::CreateStore`].
+    StoreCreated {
+        store: StoreName,
+        result: Result<(), Refusal>,
+    },
+    /// Drops a store, and fails its requests. Its files stay.
+    CloseStore(StoreName),
     /// The answer to an [`Output::Admin`].
     Administered {
         id: u64,
@@ -303,6 +325,8 @@ pub enum Output {
     Roster(Vec<dhlrs_wire::KnownReplica>),
     /// The updated list of remembered neighbour names, oldest first. A driver may store the list for the next start.
     Names(Vec<KnownName>),
+    /// Add this store of a template, and report [`Input::StoreCreated`] once it is open. Its requests wait until then.
+    CreateStore(StoreName),
     /// Execute an already authorised request from this key, then report [`Input::Administered`].
     Admin {
         id: u64,

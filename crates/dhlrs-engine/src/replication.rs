@@ -65,6 +65,8 @@ struct GossipLink {
     peer: Arc<Peer>,
 
     incarnation: [u8; 16],
+    /// The stores that know this link, because the neighbour may read them.
+    introduced_stores: BTreeSet<StoreName>,
     /// The stores for which the neighbour is on another branch of the control log.
     forked_stores: BTreeSet<StoreName>,
     /// The store ids that the neighbour has gossiped about, and that no store of this process has.
@@ -84,6 +86,17 @@ impl Replication {
         self.new_stores.push(store);
     }
 
+    pub(crate) fn remove_store(&mut self, now: Time, store: &StoreName) {
+        for link in self.links.values_mut() {
+            link.introduced_stores.remove(store);
+            link.shared_stores.remove(store);
+            link.forked_stores.remove(store);
+            link.denied_stores.remove(store);
+            link.other_roots.remove(store);
+        }
+        self.roster.forget(now, store);
+    }
+
     pub(crate) const fn next_link_id(&mut self) -> FeedLinkId {
         self.last_link += 1;
         FeedLinkId(self.last_link)
@@ -92,8 +105,8 @@ impl Replication {
     /// Notifies new stores of the connected neighbours, and passes on messages and answers from topics.
     pub(crate) fn catch_up(&mut self, router: &mut Router<'_>) {
         for store in self.new_stores.drain(..) {
-            for (id, link) in &self.links {
-                introduce(router, &store, *id, &link.peer);
+            for (id, link) in &mut self.links {
+                link.introduce(router, &store, *id);
             }
         }
         self.topics.pass_on(router);
@@ -120,9 +133,10 @@ impl Replication {
         }
         self.close(router, &peer.name);
         let id = self.next_link_id();
-        let link = GossipLink {
+        let mut link = GossipLink {
             peer: peer.clone(),
             incarnation,
+            introduced_stores: BTreeSet::new(),
             forked_stores: BTreeSet::new(),
             unknown_ids: BTreeSet::new(),
             other_roots: BTreeMap::new(),
@@ -130,11 +144,16 @@ impl Replication {
             shared_stores: BTreeSet::new(),
             denied_stores: BTreeSet::new(),
         };
+        let trust = router.peers.trust(peer);
+        let stores = match trust.limit() {
+            Some(_) => router.stores.names_in(trust.principal.permits()),
+            None => router.stores.names(),
+        };
+        for store in stores {
+            link.introduce(router, &store, id);
+        }
         self.links.insert(id, link);
         self.link_ids.insert(peer.name.clone(), id);
-        for store in router.stores.names() {
-            introduce(router, &store, id, peer);
-        }
     }
 
     /// Closes the gossip link to a neighbour whose connection has ended.
@@ -143,8 +162,8 @@ impl Replication {
             return;
         };
         self.note_contact(router, link);
-        self.links.remove(&link);
-        for store in router.stores.names() {
+        let closed = self.links.remove(&link).into_iter();
+        for store in closed.flat_map(|closed| closed.introduced_stores) {
             router.store_input(&store, StoreInput::Gossip(Gossip::Closed { link }));
         }
     }
@@ -225,9 +244,9 @@ impl Replication {
             key: peers.key(),
             name: peers.node().clone(),
         };
-        let mut problems = self.fork_problems(now, stores);
+        let mut problems = self.fork_problems(now, peers, stores);
         problems.extend(self.root_problems());
-        problems.extend(roster::grant_problems(peers, stores));
+        problems.extend(roster::grant_problems(&self.roster, peers, stores));
         problems.extend(self.twin_problems(now, &own, stores));
         problems
     }
@@ -279,9 +298,9 @@ impl Replication {
             if router.peers.is_slow(&to.peer)
                 && (traffic.waiting_bytes > 0 || traffic.is_within_frame)
             {
-                for store in router.stores.names() {
+                for store in &to.introduced_stores {
                     router.store_input(
-                        &store,
+                        store,
                         StoreInput::BusyLink {
                             link,
                             for_ms: 2 * SLOW_LOOK_MS,
@@ -320,38 +339,40 @@ impl GossipLink {
             .peers
             .try_send(router.now, &self.peer, &message, router.out);
     }
-}
 
-/// Notifies a store of a link, and of the neighbour's clock.
-fn introduce(router: &mut Router<'_>, store: &StoreName, link: FeedLinkId, peer: &Peer) {
-    if !router.peers.has_store(peer, Right::Read, store) {
-        return;
+    /// Notifies a store of this link, and of the neighbour's clock.
+    fn introduce(&mut self, router: &mut Router<'_>, store: &StoreName, link: FeedLinkId) {
+        let peer = &self.peer;
+        if !router.peers.has_store(peer, Right::Read, store) {
+            return;
+        }
+        self.introduced_stores.insert(store.clone());
+        let (is_slow, mut options) = (router.peers.is_slow(peer), LinkOptions::default());
+        if is_slow {
+            options.message_bytes_max = SLOW_MESSAGE_BYTES_MAX;
+            options.window_bytes_max = SLOW_WINDOW_BYTES_MAX;
+        }
+        let neighbour = Neighbour {
+            node: peer.name.clone(),
+            key: peer.key,
+        };
+        let opened = Gossip::Opened {
+            link,
+            options,
+            neighbour,
+        };
+        router.store_input(store, StoreInput::Gossip(opened));
+        if !router.peers.has_store(peer, Right::Write, store) {
+            let paths = writable_paths(router.peers.trust(peer).principal.permits(), store);
+            router.store_input(store, StoreInput::LimitedLink(link, paths));
+        }
+        if is_slow {
+            router.store_input(store, StoreInput::SlowLink(link));
+        }
+        let neighbour = router.peers.neighbour(&peer.name);
+        let ahead_ms = neighbour.map_or(0, |neighbour| neighbour.clock_ahead_ms);
+        router.store_input(store, StoreInput::Gossip(Gossip::Clock { link, ahead_ms }));
     }
-    let (is_slow, mut options) = (router.peers.is_slow(peer), LinkOptions::default());
-    if is_slow {
-        options.message_bytes_max = SLOW_MESSAGE_BYTES_MAX;
-        options.window_bytes_max = SLOW_WINDOW_BYTES_MAX;
-    }
-    let neighbour = Neighbour {
-        node: peer.name.clone(),
-        key: peer.key,
-    };
-    let opened = Gossip::Opened {
-        link,
-        options,
-        neighbour,
-    };
-    router.store_input(store, StoreInput::Gossip(opened));
-    if !router.peers.has_store(peer, Right::Write, store) {
-        let paths = writable_paths(router.peers.trust(peer).principal.permits(), store);
-        router.store_input(store, StoreInput::LimitedLink(link, paths));
-    }
-    if is_slow {
-        router.store_input(store, StoreInput::SlowLink(link));
-    }
-    let neighbour = router.peers.neighbour(&peer.name);
-    let ahead_ms = neighbour.map_or(0, |neighbour| neighbour.clock_ahead_ms);
-    router.store_input(store, StoreInput::Gossip(Gossip::Clock { link, ahead_ms }));
 }
 
 fn denied_copy(peer: &Peer) -> String {

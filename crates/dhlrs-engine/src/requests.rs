@@ -12,10 +12,11 @@ pub(crate) mod dispatch;
 mod failover;
 mod inbound;
 mod last_request;
+mod new_stores;
 pub(crate) mod origin;
 pub(crate) mod pending;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
@@ -40,6 +41,8 @@ pub(crate) struct Requests {
     pub(crate) pending: PendingTable,
     pub(crate) probes: Probes,
     events: VecDeque<Event>,
+    /// The stores that a template is creating, each with the requests that wait for it.
+    pub(crate) new_stores: BTreeMap<StoreName, Vec<NewRequest>>,
     pub(crate) last: LastRequest,
     /// Whether all requests from neighbours except reads are refused.
     pub(crate) neighbours_only_read: bool,
@@ -73,7 +76,8 @@ pub(crate) struct Router<'a> {
 }
 
 /// A request that was not dispatched yet.
-struct NewRequest {
+#[derive(Debug)]
+pub(crate) struct NewRequest {
     origin: Origin,
     /// The neighbour, or the caller for whom this process writes. `None`: this process makes the request for itself.
     principal: Option<Arc<Principal>>,

@@ -1,6 +1,7 @@
 //! The stores of this process, and the queue of their outputs.
 
 pub(crate) mod budget;
+mod selection;
 pub(crate) mod shards;
 mod sources;
 mod table;
@@ -11,6 +12,7 @@ use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{Input, Output, Turn};
 use dhlrs_store::{MemoryPressure, Recovered, RequestId, Role, Store, StrongOutput};
+use dhlrs_wire::access::StorePrefix;
 use dhlrs_wire::{Delivery, Problem, Refusal, Request};
 
 use budget::{Budget, MemoryReport};
@@ -36,8 +38,12 @@ pub(crate) struct Stores {
     extra_watches: usize,
     /// Whether this process has a rule store.
     has_rules: bool,
-    /// Whether some store has not opened yet, so that more rules may appear.
-    awaits_stores: bool,
+    /// The stores that were added since all were open. Until they are too, more rules may appear.
+    awaited: Vec<StoreName>,
+    /// The number of `awaited` stores, from the first on, that are known to have opened.
+    opened: usize,
+    /// The prefixes of the stores that the driver creates at their first use.
+    pub(crate) templates: Vec<StorePrefix>,
     /// For each store, the stores that its rules read. Empty for a store without rules.
     reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
     /// Like `reads`, but including the stores that are read indirectly through other rule stores. Only rule stores have an entry.
@@ -45,7 +51,7 @@ pub(crate) struct Stores {
 }
 
 impl Stores {
-    pub(crate) fn add(&mut self, mut store: Store) {
+    pub(crate) fn add(&mut self, mut store: Store, is_of_template: bool) {
         let name = store.address().store().clone();
         self.names.insert(*store.id().as_bytes(), name.clone());
         if store.role().is_some() {
@@ -56,12 +62,25 @@ impl Stores {
         }
         store.allow_extra_watches(self.extra_watches);
         store.await_readers(true);
-        self.awaits_stores = true;
+        self.awaited.push(name.clone());
         self.budget.strong_stores += u64::from(store.role().is_some());
         self.table.insert(name.clone(), store);
         self.shards.number(&mut self.table);
         self.reads.insert(name, BTreeSet::new());
-        self.is_catalog_stale = true;
+        // Only rules use the catalog, and sharing it visits all stores.
+        self.is_catalog_stale |= self.has_rules || !is_of_template;
+    }
+
+    /// Drops a store that has no rules, and that no rules read.
+    pub(crate) fn remove(&mut self, name: &StoreName) {
+        let Some(row) = self.table.remove(name) else {
+            return;
+        };
+        self.budget.forget(&row);
+        self.balance_memory();
+        self.names.retain(|_, own| own != name);
+        self.reads.remove(name);
+        self.is_catalog_stale |= self.has_rules;
     }
 
     pub(crate) fn limit_memory(&mut self, bytes: u64) {

@@ -5,6 +5,7 @@ mod call;
 mod link;
 pub(crate) mod listener;
 pub(crate) mod routes;
+mod sign_in;
 mod socket;
 mod store_requests;
 mod upgrade;

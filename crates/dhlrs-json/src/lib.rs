@@ -41,7 +41,7 @@ pub use error::error_json;
 pub use listing::Listing;
 pub use names::Names;
 pub use replicas::{
-    OtherRoots, draft_json, event_json, feeds_value, hex, standing_value, time_text,
+    OtherRoots, draft_json, event_json, feeds_value, hex, standing_value, time_text, welcome_value,
 };
 pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
 pub use status::{status_value, store_value};

@@ -121,6 +121,17 @@ pub fn hex(bytes: &[u8; 32]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// Returns the `name` and the `stores` that a server gives a browser replica.
+#[must_use]
+pub fn welcome_value(welcome: &dhlrs_wire::access::Welcome) -> Json {
+    let stores = welcome.stores.iter().map(|store| {
+        let root = store.root.map(|root| root.to_string());
+        json!({ "name": store.name.as_str(), "root": root, "writable": store.is_writable })
+    });
+    let name = welcome.name.as_ref().map(ToString::to_string);
+    json!({ "name": name, "stores": Vec::from_iter(stores) })
+}
+
 /// Returns a node's position in a control log, and whether the node may write.
 #[must_use]
 pub fn standing_value(standing: &ControlStanding) -> Json {

@@ -29,6 +29,7 @@ pub fn status_value(status: &Status) -> Json {
         "transports": status.transports, "listen": status.listen, "refused_frames": status.refused_frames,
         "stores": stores, "topics": topics, "peers": peers, "routes": status.routes,
         "level": status.protocol, "commit": status.commit,
+        "unlisted_stores": status.unlisted_stores,
         "limits": { "links": status.links_max, "streams": status.streams_max },
     });
     if !status.trusted.is_empty() {

@@ -42,6 +42,8 @@ pub struct Admission {
     admits_any: bool,
     /// The keys of the access file.
     listed: BTreeSet<PublicKey>,
+    /// The keys of signed-in users, each with the only name that it may use.
+    lent: BTreeMap<PublicKey, NodeName>,
     /// Whether only keys count, and no [`Approach`].
     requires_key: bool,
     /// A key that everybody can derive, so that it counts only from a process of this user.
@@ -78,6 +80,22 @@ impl Admission {
         self.listed.insert(key);
     }
 
+    /// Lets the key of a signed-in user connect under one name, wherever a listed key may.
+    pub fn lend(&mut self, peer: &Peer) {
+        self.lent.insert(peer.key, peer.name.clone());
+    }
+
+    /// Reverses [`lend`](Self::lend).
+    pub fn end_loan(&mut self, key: &PublicKey) {
+        self.lent.remove(key);
+    }
+
+    /// Replaces all keys except those of signed-in users.
+    pub fn replace_keys(&mut self, new: Self) {
+        let lent = std::mem::take(&mut self.lent);
+        *self = Self { lent, ..new };
+    }
+
     /// Admits only allowed keys, however their peers were met.
     pub const fn require_key(&mut self) {
         self.requires_key = true;
@@ -105,7 +123,7 @@ impl Admission {
     }
 
     pub(crate) fn lists(&self, key: &PublicKey) -> bool {
-        self.listed.contains(key)
+        self.listed.contains(key) || self.lent.contains_key(key)
     }
 
     /// Lets every key connect at every listener. Reserved names stay reserved.
@@ -141,6 +159,7 @@ impl Admission {
             return None;
         }
         match self.keys.get(&peer.key) {
+            None if self.lent.get(&peer.key) == Some(&peer.name) => None,
             None => Some(NOT_LISTED),
             Some(names) if !names.is_empty() && !names.contains(&peer.name) => {
                 Some("the key is listed for other names only")

@@ -8,6 +8,7 @@ pub(crate) mod attributions;
 mod backups;
 pub(crate) mod cluster_rights;
 pub(crate) mod file_watch;
+mod grants;
 pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod kept_options;
@@ -16,6 +17,8 @@ mod notes;
 pub(crate) mod old_copies;
 mod removals;
 pub(crate) mod rights;
+pub(crate) mod sign_in;
+pub(crate) mod store_tasks;
 pub(crate) mod stores;
 
 use dhlrs_bag::Timestamp;
@@ -32,6 +35,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::admin::file_watch::FileChange;
+use crate::admin::grants::Grants;
 use crate::admin::kept_options::{Kept, KeptOptions};
 use crate::admin::rights::Rights;
 use crate::admin::stores::RunningStores;
@@ -194,6 +198,14 @@ impl Administration {
             AdminRequest::AddStore { name } => AdminReply::StoreAdded {
                 is_new: self.stores.add(&name, false, None, false).await?,
             },
+            AdminRequest::RemoveStore { name } => {
+                let has_changed = self.stores.remove(&name).await?;
+                self.kept.forget(&name);
+                AdminReply::Edited(AccessChange {
+                    has_changed,
+                    ..AccessChange::default()
+                })
+            }
             AdminRequest::Invite {
                 key,
                 name,
@@ -229,11 +241,15 @@ impl Administration {
             AdminRequest::Welcome => self.welcome(caller).await?,
             AdminRequest::WelcomeBrowser => {
                 let welcome = self.welcome(caller).await?;
-                self.stores.note_browser(caller).await?;
+                let lines = self.lines_of(caller)?;
+                let permits = lines.iter().map(|line| &line.permit);
+                Grants::among(&self.stores.node, permits)
+                    .note_browser(caller)
+                    .await?;
                 welcome
             }
             AdminRequest::Leave => {
-                self.stores.retire(caller).await?;
+                self.grants().retire(caller).await?;
                 AdminReply::Edited(AccessChange::default())
             }
             AdminRequest::Rights => AdminReply::Rights(self.rights()?.text().rights()),
@@ -272,7 +288,7 @@ impl Administration {
         };
         if has_changed {
             change.notes =
-                notes::of_edit(&self.stores.clone(), self.rights()?, caller, &asked).await?;
+                notes::of_edit(&self.stores.node.clone(), self.rights()?, caller, &asked).await?;
         }
         if let AccessEdit::Remove { places, .. } = &asked {
             for key in narrowed {
@@ -288,13 +304,13 @@ impl Administration {
         holder: &Holder,
         places: &[PermitPlace],
     ) -> Result<(), Error> {
-        let stores = self.stores.clone();
+        let node = self.stores.node.clone();
         let text = self.rights()?.text();
         let Some(scope) = text.unnamed_last_scope(holder, places) else {
             return Ok(());
         };
         for key in text.keys(holder) {
-            if stores.has_grant(key).await? {
+            if Grants::everywhere(&node).has_grant(key).await? {
                 let message = format!(
                     "nothing was removed, because {scope} would go too, and the key would be revoked permanently. To \
                      do that, name no scope. To keep {scope}, edit the access file, and narrow the grant with `dhlrs grant`"
@@ -323,7 +339,9 @@ impl Administration {
                     .iter()
                     .any(|place| place.store.matches(store.as_str()))
         };
-        self.stores.trim_grants(key, &lines, is_meant, change).await
+        self.grants()
+            .trim_grants(key, &lines, is_meant, change)
+            .await
     }
 
     /// Returns whether the store is new. An existing store keeps its options, except that fetching of attachments can
@@ -393,12 +411,7 @@ impl Administration {
             .into());
         }
         if let Some(store) = self.stores.node.lacking_stores(&permits).first() {
-            let message = format!(
-                "{} has no store {store}: it has {}",
-                shared.node,
-                shared.published.names().join(", ")
-            );
-            return Err(Refusal::new(RefusalKind::NoStore, message).into());
+            return Err(shared.no_store(store));
         }
         let until_s = Clock::new()
             .now()
@@ -423,7 +436,7 @@ impl Administration {
         // Any listed key can send this request, so check the invitation before doing disk IO.
         self.rights()?.text().check_invited(invitation)?;
         let offered: Vec<KeyLine> = self.rights()?.text().of_key(invitation).cloned().collect();
-        if let Some(store) = self.stores.revoked_in(key, &offered).await? {
+        if let Some(store) = self.grants().revoked_in(key, &offered).await? {
             let message = format!(
                 "the key of this data directory is revoked permanently in {store}: join with an empty directory"
             );
@@ -434,9 +447,9 @@ impl Administration {
             .text()
             .clone()
             .enrol(invitation, key, old_key)?;
-        self.stores.pass_forks(key, &offered).await?;
+        self.grants().pass_forks(key, &offered).await?;
         if old_key != key {
-            self.stores.retire(old_key).await?;
+            self.grants().retire(old_key).await?;
         }
         self.rights()?
             .edit("the use of an invitation", move |text| {
@@ -467,7 +480,7 @@ impl Administration {
                 lacks_grant: false,
             }));
         }
-        self.stores
+        Grants::among(&self.stores.node, lines.iter().map(|line| &line.permit))
             .welcome(key, &lines)
             .await
             .map(AdminReply::Welcome)
@@ -481,6 +494,10 @@ impl Administration {
             .of_key(key)
             .find_map(|line| line.name.clone());
         Ok(name.map_or_else(|| format!("key {key}"), |name| format!("key {name}")))
+    }
+
+    fn grants(&self) -> Grants<'_> {
+        Grants::everywhere(&self.stores.node)
     }
 
     fn lines_of(&mut self, key: PublicKey) -> Result<Vec<KeyLine>, Refusal> {

@@ -2,6 +2,7 @@
 
 // The documentation lists the calls of a store in the order of these modules, so the main calls come first.
 pub(crate) mod store_handle;
+mod templates;
 pub(crate) mod typed;
 
 pub(crate) mod any_member;

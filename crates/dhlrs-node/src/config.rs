@@ -6,3 +6,4 @@ pub(crate) mod memory;
 pub(crate) mod outlets;
 pub(crate) mod store_kind;
 pub(crate) mod store_options;
+pub(crate) mod template;

@@ -4,6 +4,7 @@ pub(crate) mod attributions;
 mod berth;
 pub(crate) mod blobs;
 pub(crate) mod kept_log;
+pub(crate) mod ledger;
 mod log_worker;
 pub(crate) mod names;
 mod open_log;
@@ -17,6 +18,7 @@ use std::cell::Cell;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use dhlrs_engine::Input;
 use dhlrs_feed::StoreId;
@@ -39,6 +41,9 @@ use crate::supervisor::Supervisor;
 const JOBS_MAX: usize = 8;
 /// The capacity of the queue from all disk threads to the driver.
 pub(crate) const DISK_INPUTS_MAX: usize = 8;
+/// The number of logs that keep their files open. Later ones open them for each commit group, so that the limit on open
+/// files is no limit on stores.
+const LOGS_WITH_OPEN_FILES_MAX: usize = 32;
 
 /// A type-erased file system for data directories.
 pub(crate) trait Disks: Send + Sync {
@@ -53,6 +58,8 @@ pub(crate) trait DataDirectory: Send + Sync {
     /// The supervisor of the directory's threads, and so of its node.
     fn supervisor(&self) -> &Supervisor;
     fn stores(&self) -> Result<Vec<String>, StorageError>;
+    /// Deletes the files of a store whose log is closed. Blocks.
+    fn remove_store(&self, store: &StoreName) -> Result<(), StorageError>;
     fn identity_path(&self) -> PathBuf;
     /// Returns an error with the name of the store's newest log file, if that file was deleted.
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
@@ -205,6 +212,7 @@ impl<V: Vfs> Disks for VfsDisks<V> {
         Ok(Box::new(VfsDataDirectory {
             dir: Arc::new(dir),
             pool: Arc::default(),
+            opened_logs: AtomicUsize::new(0),
         }))
     }
 
@@ -216,6 +224,7 @@ impl<V: Vfs> Disks for VfsDisks<V> {
 struct VfsDataDirectory<V: Vfs> {
     dir: Arc<DataDir<V>>,
     pool: Arc<Pool>,
+    opened_logs: AtomicUsize,
 }
 
 impl<V: Vfs> Drop for VfsDataDirectory<V> {
@@ -231,6 +240,10 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
 
     fn stores(&self) -> Result<Vec<String>, StorageError> {
         self.dir.stores()
+    }
+
+    fn remove_store(&self, store: &StoreName) -> Result<(), StorageError> {
+        self.dir.remove_store(store.as_str())
     }
 
     fn identity_path(&self) -> PathBuf {
@@ -302,6 +315,8 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
             to_jobs: jobs.downgrade(),
             inputs,
             skips_replay,
+            keeps_files_open: self.opened_logs.fetch_add(1, Ordering::Relaxed)
+                < LOGS_WITH_OPEN_FILES_MAX,
             replica,
             recoveries: Cell::new(0),
         };

@@ -59,6 +59,8 @@ pub use dhlrs_store::{
 
 #[doc(hidden)]
 pub use admin::file_watch::{FileChange, FileWatch};
+#[doc(hidden)]
+pub use admin::sign_in::{SignIn, SignedIn};
 pub use api::attachments::attach::{AttachBuilder, AttachTo, Attached, UploadOnly};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::missing::MissingAttachmentsBuilder;
@@ -114,6 +116,7 @@ pub use config::identity::Identity;
 #[doc(hidden)]
 pub use config::memory::{MemoryLimit, resident_bytes};
 pub use config::store_options::StoreOptions;
+pub use config::template::StoreTemplate;
 pub use dhlrs_json::Attachment;
 #[doc(hidden)]
 pub use dhlrs_link::VERSION as PROTOCOL_VERSION;

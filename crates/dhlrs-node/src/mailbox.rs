@@ -7,6 +7,7 @@ pub(crate) mod principals;
 pub(crate) mod shared;
 pub(crate) mod signals;
 pub(crate) mod strong_port;
+pub(crate) mod templates;
 pub(crate) mod turn_times;
 pub(crate) mod turns;
 pub(crate) mod update_queues;

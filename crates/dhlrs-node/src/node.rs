@@ -8,6 +8,7 @@ pub(crate) mod joining;
 mod shards;
 mod start;
 mod store_plan;
+mod templates;
 mod topic_tasks;
 
 use std::sync::Arc;
@@ -222,7 +223,8 @@ impl Node {
     }
 
     fn only_connects(&self) -> bool {
-        self.shared.published.names().is_empty()
+        self.shared.published.is_empty()
+            && self.shared.templates.given.is_empty()
             && !self.shared.neighbours.borrow().answers.is_empty()
     }
 

@@ -9,5 +9,6 @@ pub(crate) mod outputs;
 mod replay_lease;
 pub(crate) mod resolver_tasks;
 mod stopwatch;
+mod templates;
 pub(crate) mod watchdog;
 pub(crate) mod work;

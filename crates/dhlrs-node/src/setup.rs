@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use dhlrs_path::NodeName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER, SETUP};
 use serde::{Deserialize, Serialize};
 
@@ -117,6 +117,11 @@ impl Setup {
             Part::KeepHistory { ms } => Some(Duration::from_millis(ms)),
             _ => None,
         })
+    }
+
+    pub(crate) fn forget_store(&mut self, store: &StoreName) {
+        self.parts
+            .retain(|part| part.store() != Some(store.as_str()));
     }
 
     /// Changes the file under a lock, because a command may remove a part while the node adds one. Blocks.

@@ -66,6 +66,7 @@ impl Cluster {
             // No simulated program keeps names, or has admins or a strong store.
             Output::Names(_)
             | Output::Roster(_)
+            | Output::CreateStore(_)
             | Output::Decided { .. }
             | Output::Admin { .. }
             | Output::Member { .. } => {}
@@ -404,5 +405,9 @@ fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
         Input::Resolved { .. } => ("resolved", Vec::new()),
         Input::Blob { .. } | Input::PrunedBlobs { .. } => ("blob", Vec::new()),
         Input::Called { .. } => ("called", Vec::new()),
+        Input::Lend { .. } | Input::EndLoan(_) => ("loan", Vec::new()),
+        Input::UseStore { .. } | Input::StoreCreated { .. } | Input::CloseStore(_) => {
+            ("store", Vec::new())
+        }
     }
 }

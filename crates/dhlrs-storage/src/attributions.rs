@@ -69,6 +69,8 @@ pub struct AttributionWriter<V: Vfs> {
     files: AttributionFiles<V>,
     /// `None`: nothing was written yet, or the last write has failed.
     open: Option<OpenFile<V::File>>,
+    /// The timestamps and the end of the file that [`close_file`](Self::close_file) has closed.
+    closed: Option<(Range<u64>, End)>,
 }
 
 #[derive(Debug)]
@@ -120,6 +122,7 @@ impl<V: Vfs> AttributionFiles<V> {
         AttributionWriter {
             files: self,
             open: None,
+            closed: None,
         }
     }
 
@@ -217,7 +220,7 @@ impl<V: Vfs> AttributionWriter<V> {
         &mut self,
         spans: impl IntoIterator<Item = (NotedSpan<N>, bool)>,
     ) -> io::Result<()> {
-        let mut open = self.open.take();
+        let mut open = self.open.take().or_else(|| self.reopen());
         for (span, continues) in spans {
             let (first, last) = span.stamps.into_inner();
             if let Some(mut done) = open.take_if(|file| !file.takes(first)) {
@@ -237,6 +240,25 @@ impl<V: Vfs> AttributionWriter<V> {
         open.as_mut().map(OpenFile::flush).transpose()?;
         self.open = open;
         Ok(())
+    }
+
+    /// Closes the file until the next entry.
+    pub fn close_file(&mut self) {
+        if let Some(open) = self.open.take() {
+            self.closed = Some((open.stamps, open.end));
+        }
+    }
+
+    /// Continues the closed file without reading it. `None`: there is none, or it has changed.
+    fn reopen(&mut self) -> Option<OpenFile<V::File>> {
+        let (stamps, end) = self.closed.take()?;
+        let mut file = self.files.vfs.open(&self.files.path(stamps.start)).ok()?;
+        (file.len_bytes().ok()? == end.len_bytes as u64).then(|| OpenFile {
+            file,
+            stamps,
+            end,
+            buffer: Vec::new(),
+        })
     }
 
     /// Records that the checkpoint of `batch` contains no locally written event before `stamp`. Then deletes the files

@@ -2,6 +2,7 @@
 
 pub(crate) mod backup;
 pub(crate) mod backup_writer;
+mod removal;
 mod walk;
 
 use std::io;

@@ -32,6 +32,8 @@ pub const ACCESS_BACKUP: &str = "access-backup";
 pub const ACCESS_UNUSED: &str = "access-unused";
 /// The saved set-up of the node.
 pub const SETUP: &str = "setup";
+/// The templates of stores, the stores that they have not created, and the removed ones.
+pub const TEMPLATES: &str = "templates";
 /// The client ids and subscriptions of the node at MQTT brokers.
 pub const MQTT_SESSIONS: &str = "mqtt-sessions";
 /// The options of replicas that 0.1 saved. The first start moves them to [`SETUP`].
@@ -52,7 +54,7 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 13] = [
+pub const NODE_FILES: [&str; 14] = [
     IDENTITY,
     FIRST_KEY,
     NAMES,
@@ -64,6 +66,7 @@ pub const NODE_FILES: [&str; 13] = [
     ACCESS_BACKUP,
     ACCESS_UNUSED,
     SETUP,
+    TEMPLATES,
     MQTT_SESSIONS,
     STORE_OPTIONS,
 ];

@@ -51,7 +51,8 @@ pub struct Log<V: Vfs> {
     // Invariant: sorted by sequence number, and `first` never decreases. Appends go to the last segment.
     segments: Vec<Segment>,
     newest: Newest,
-    file: V::File,
+    // `None`: see `close_file`.
+    file: Option<V::File>,
     len_bytes: u64,
     // The offset at which batch `durable` ends in the last segment.
     durable_bytes: u64,
@@ -112,6 +113,7 @@ impl<V: Vfs> Log<V> {
         {
             self.rotate()?;
         }
+        let mut file = self.take_file()?;
         let number = self.end + 1;
         encode_frame(
             &mut self.buffer,
@@ -121,7 +123,8 @@ impl<V: Vfs> Log<V> {
             records,
             bytes,
         );
-        let written = self.file.append(&self.buffer);
+        let written = file.append(&self.buffer);
+        self.file = Some(file);
         if self.buffer.capacity() > BUFFER_KEPT_BYTES {
             self.buffer = Vec::new();
         }
@@ -143,9 +146,7 @@ impl<V: Vfs> Log<V> {
     pub fn sync(&mut self) -> Result<LogPosition, StorageError> {
         self.check_poison()?;
         if self.durable < self.end {
-            self.file
-                .sync()
-                .map_err(|error| self.poison("sync", error))?;
+            self.sync_file()?;
             let sequence = self.last().sequence;
             let marked = self.newest.synced(&self.vfs, &self.dir, sequence);
             self.poisoned = marked.is_err();
@@ -159,6 +160,14 @@ impl<V: Vfs> Log<V> {
             }
         }
         Ok(LogPosition(self.durable))
+    }
+
+    /// Closes the log's file until the next batch, if all batches are durable.
+    pub fn close_file(&mut self) {
+        if self.durable == self.end {
+            self.file = None;
+            self.buffer = Vec::new();
+        }
     }
 
     /// Checks that the current log file still exists under its name, with all its durable data. Writes and syncs to a deleted
@@ -230,7 +239,7 @@ impl<V: Vfs> Log<V> {
             self.rewrite_deferred(deferred, newest + 1)?;
         } else if self.durable_bytes == SEGMENT_HEADER_BYTES && newest == last.sequence {
             // On a full disk, a new file for each attempt would use up the remaining space.
-            self.file = old;
+            self.file = Some(old);
             self.len_bytes = SEGMENT_HEADER_BYTES;
             self.newest.begun(&self.vfs, &self.dir, newest)?;
         } else {
@@ -385,6 +394,27 @@ impl<V: Vfs> Log<V> {
         Ok(found)
     }
 
+    /// Opens the file again if it is closed. The caller puts it back.
+    fn take_file(&mut self) -> Result<V::File, StorageError> {
+        if let Some(file) = self.file.take() {
+            return Ok(file);
+        }
+        let path = segment_path(&self.dir, self.last().sequence);
+        let opened = self.vfs.open(&path).and_then(|mut file| {
+            if file.len_bytes()? != self.len_bytes {
+                return Err(io::Error::other("another program has changed it"));
+            }
+            Ok(file)
+        });
+        opened.map_err(|error| self.poison("continue in", error))
+    }
+
+    fn sync_file(&mut self) -> Result<(), StorageError> {
+        let file = self.take_file()?;
+        let synced = self.file.insert(file).sync();
+        synced.map_err(|error| self.poison("sync", error))
+    }
+
     fn rotate(&mut self) -> Result<(), StorageError> {
         // Sync first, because the new file's header declares that all earlier batches are on disk.
         self.sync()?;
@@ -401,7 +431,11 @@ impl<V: Vfs> Log<V> {
             durable,
         };
         let path = segment_path(&self.dir, sequence);
-        self.file = publish(&self.vfs, &path, &segment_header(&self.id, &segment))?;
+        self.file = Some(publish(
+            &self.vfs,
+            &path,
+            &segment_header(&self.id, &segment),
+        )?);
         self.segments.push(segment);
         self.len_bytes = SEGMENT_HEADER_BYTES;
         self.durable_bytes = SEGMENT_HEADER_BYTES;

@@ -134,6 +134,9 @@ pub struct ControlKeeper {
     /// How long the root-key node listens for an existing control log before it creates a new log, in ms. The wait ends
     /// early when a neighbour reports that no log exists. 0: no wait.
     pub listen_first_ms: u64,
+    /// Whether the root-key node continues its control log after a restore or a fork, without waiting for an admin. The
+    /// replicas on another branch must then rejoin.
+    pub adopts_by_itself: bool,
 }
 
 impl ControlKeeper {
@@ -148,6 +151,7 @@ impl ControlKeeper {
             mark_events: MARK_EVENTS,
             mark_interval_ms: MARK_INTERVAL_MS,
             listen_first_ms: 0,
+            adopts_by_itself: false,
         }
     }
 }

@@ -151,7 +151,7 @@ pub(crate) async fn fetch_file(store: &Handle, call: &Call) -> Result<Instructio
 }
 
 /// Returns the stored content, which the engine first fetches if it is missing.
-async fn download(store: &Handle, id: BlobId) -> Result<Vec<u8>> {
+pub(crate) async fn download(store: &Handle, id: BlobId) -> Result<Vec<u8>> {
     check_size(id.size_bytes)?;
     let BlobReply::Outline(outline) =
         ask_here(store, BlobRequest::Outline { id, fetch: true }).await?
@@ -202,8 +202,8 @@ pub(crate) async fn content(store: &Handle, hash: &str) -> Result<Instruction> {
 /// Deletes the attachments that are on the server or unreferenced. Returns the number of bytes freed.
 ///
 /// Checks each attachment with the server, because the server may have been restored from a backup. Missing attachments
-/// are uploaded again.
-pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
+/// are uploaded again. With `keeps_named`, only unreferenced attachments are deleted.
+pub(crate) async fn free_space(store: &Handle, keeps_named: bool) -> Result<Instruction> {
     let (disk, mut ids, mut lacking) = (BlobDisk(store), Vec::new(), Vec::new());
     for id in store
         .shared
@@ -232,6 +232,9 @@ pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
         }
     }
     store.with_kept(|kept| ids.retain(|id| !kept.uploads.contains(id)));
+    if keeps_named {
+        ids = take_unnamed(store, &mut ids);
+    }
     ids.extend(take_unnamed(store, &mut lacking));
     let bytes = delete(store, ids).await?;
     store.with_kept(|kept| kept.uploads.extend(&lacking));
@@ -269,7 +272,10 @@ fn take_unnamed(store: &Handle, ids: &mut Vec<BlobId>) -> Vec<BlobId> {
 async fn delete(store: &Handle, mut ids: Vec<BlobId>) -> Result<u64> {
     store.with_kept(|kept| {
         ids.retain(|id| !kept.attaching.contains(id));
-        ids.iter().for_each(|id| _ = kept.uploads.remove(id));
+        for id in &ids {
+            kept.uploads.remove(id);
+            kept.stored.remove(id);
+        }
     });
     if !ids.is_empty() {
         with_store(store, Store::forget_uploads);

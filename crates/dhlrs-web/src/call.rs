@@ -10,9 +10,9 @@ use crate::failure::{Failure, Result};
 use crate::handle::{Handle, Shared};
 use crate::instruction::Instruction;
 use crate::reading::Reader;
-use crate::settings::{signer, welcome_json};
+use crate::settings::signer;
 use crate::writing::Writer;
-use crate::{attachments, live_queries, rejoin, status, unsent};
+use crate::{attachments, kept_files, live_queries, rejoin, status, unsent};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -38,7 +38,7 @@ pub(crate) struct Call {
     pub(crate) list: bool,
     /// Whether an append is meant to create an object.
     pub(crate) keyed: bool,
-    /// Whether all records are treated as unsent.
+    /// Whether all records are treated as unsent, or all files that the tree refers to are kept.
     whole: bool,
     /// The list that an item moves to.
     pub(crate) to: Option<String>,
@@ -146,7 +146,8 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "fetchFile" => attachments::fetch_file(store, call).await,
         "settleFile" => attachments::settle_file(writer).await,
         "content" => attachments::content(store, &call.name).await,
-        "freeSpace" => attachments::free_space(store).await,
+        "freeSpace" => attachments::free_space(store, call.whole).await,
+        "keepFiles" => kept_files::fetch_missing(store).await,
         "status" => status::status(store).await,
         "unsent" => status::unsent(store),
         "unsentRecords" => unsent::records(store, &call.path.parse()?, call.whole),
@@ -172,9 +173,9 @@ async fn welcome(shared: &Shared, seeds: &[[u8; 32]]) -> Result<Instruction> {
         .ask_base(None, Request::Admin(Box::new(request)))
         .await?
     {
-        Reply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
-            Ok(Instruction::answer(welcome_json(welcome)))
-        }
+        Reply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => Ok(
+            Instruction::answer(dhlrs_json::welcome_value(welcome).to_string()),
+        ),
         _ => Err(Failure::unexpected()),
     }
 }

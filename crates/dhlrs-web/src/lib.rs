@@ -19,6 +19,7 @@ mod driver;
 mod failure;
 mod handle;
 mod instruction;
+mod kept_files;
 mod live_queries;
 mod log;
 mod process;
@@ -31,4 +32,4 @@ mod writing;
 
 pub use driver::Driver;
 pub use instruction::Instruction;
-pub use settings::read_invitation;
+pub use settings::{read_invitation, sign_token};

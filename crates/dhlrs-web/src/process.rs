@@ -58,6 +58,8 @@ pub(crate) struct Kept {
     pub(crate) confirmed: BTreeMap<FeedId, u64>,
     /// The local attachments that the server may lack.
     pub(crate) uploads: BTreeSet<BlobId>,
+    /// The attachments that are known to be in the database.
+    pub(crate) stored: BTreeSet<BlobId>,
     /// The `uploads` that another node has started to fetch over the current link.
     pub(crate) fetched: BTreeSet<BlobId>,
     /// The upload that has a piece in flight. `None`: no piece is in flight.
@@ -100,6 +102,7 @@ impl Process {
             revision: None,
             confirmed: BTreeMap::new(),
             uploads: BTreeSet::new(),
+            stored: BTreeSet::new(),
             fetched: BTreeSet::new(),
             sending: None,
             attaching: BTreeSet::new(),
@@ -276,13 +279,14 @@ impl Process {
             | Output::Announced { .. }
             | Output::Names(_)
             | Output::Roster(_) => {}
-            // A browser replica has no resolvers, rules, topics, root keys or strong stores.
+            // A browser replica has no resolvers, rules, topics, root keys, templates or strong stores.
             Output::Resolve { .. }
             | Output::CancelResolve { .. }
             | Output::Call { .. }
             | Output::Log { .. }
             | Output::Decided { .. }
             | Output::Topic { .. }
+            | Output::CreateStore(_)
             | Output::Member { .. } => {}
         }
         None

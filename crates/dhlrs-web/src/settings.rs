@@ -1,4 +1,4 @@
-//! The key, name and stores of a browser replica, which it receives through an invitation.
+//! The key, name and stores of a browser replica, which it receives through an invitation or a sign-in.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{Authority, Keys, Replication};
-use dhlrs_wire::access::{Invitation, Welcome};
+use dhlrs_wire::access::{Invitation, KeyProof};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -107,10 +107,15 @@ pub(crate) fn signer(seed: [u8; 32]) -> Ed25519Signer {
     Ed25519Signer::new(SecretKey::from_bytes(seed))
 }
 
-/// Returns the `name` and the `stores` of the settings.
-pub(crate) fn welcome_json(welcome: &Welcome) -> String {
-    let stores = welcome.stores.iter().map(|store| json!({ "name": store.name.as_str(), "root": store.root.map(|root| root.to_string()), "writable": store.is_writable }));
-    json!({ "name": welcome.name.as_ref().map(ToString::to_string), "stores": Vec::from_iter(stores) }).to_string()
+/// Returns the proof with which the key of `seed` signs in.
+///
+/// # Errors
+///
+/// The seed does not have 32 bytes.
+#[cfg_attr(target_family = "wasm", wasm_bindgen::prelude::wasm_bindgen)]
+pub fn sign_token(seed: &[u8], token: &str) -> Result<String, String> {
+    let seed = seed.try_into().map_err(|_| "a seed must have 32 bytes")?;
+    Ok(KeyProof::new(&signer(seed), token.as_bytes()).to_string())
 }
 
 /// Returns the `seed`, the `base` and the time `until` of an invitation, as JSON.

@@ -5,6 +5,7 @@ mod admin;
 mod cluster_rights;
 mod invitation;
 mod key_line;
+mod key_proof;
 mod permit;
 mod principal;
 mod rights;
@@ -16,6 +17,7 @@ pub use admin::{
 pub use cluster_rights::{ClusterRights, RIGHTS_BYTES_MAX, RIGHTS_CHANGE_BYTES_MAX, RightsChange};
 pub use invitation::{INVITATION_URLS_MAX, Invitation};
 pub use key_line::{Holder, KeyLine, holder_name};
+pub use key_proof::KeyProof;
 pub use permit::{Permit, PermitPlace, Right, words_of_lines};
 pub use principal::{AccessScope, Principal, PrincipalKind};
 pub use rights::{KeyRights, Removals, writable_paths};

@@ -54,6 +54,8 @@ pub struct Status {
     pub links_max: u64,
     /// The maximum number of event streams. `None`: the node serves no HTTP.
     pub streams_max: Option<u64>,
+    /// The number of stores of templates that `stores` omits, because there are too many.
+    pub unlisted_stores: u64,
     /// The principals that have rights without a line in the access file. Only an admin may learn them, so the requesting
     /// process fills in this field.
     #[serde(skip)]

@@ -146,8 +146,8 @@ pub use dhlrs_node::{
     FunctionError, FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath,
     IntoSelection, IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind,
     NodeHandle, PublicKey, Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreHandle,
-    StoreLimits, StoreLock, StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress,
-    Synced, Watch, WatchEvent, join,
+    StoreLimits, StoreLock, StoreOptions, StoreTemplate, SyncError, SyncErrorKind, SyncObstacle,
+    SyncProgress, Synced, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{

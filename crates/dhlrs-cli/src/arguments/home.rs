@@ -9,6 +9,7 @@ use std::{
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::migrate;
+use crate::values::template::ServedStore;
 
 /// Replaces a leading `~` or `$HOME` with the home directory in every path option.
 pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
@@ -30,10 +31,10 @@ pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
         &mut args.web.http_jwt,
         &mut args.web.http_files,
     ];
-    let rules = args
-        .store
-        .iter_mut()
-        .filter_map(|store| store.rules.as_mut());
+    let rules = args.store.iter_mut().filter_map(|served| match served {
+        ServedStore::One(store) => store.rules.as_mut(),
+        ServedStore::Template(_) => None,
+    });
     (options.into_iter().flatten())
         .chain(rules.map(|rules| &mut rules.file))
         .try_for_each(|path| expand_one(path, json))

@@ -63,7 +63,7 @@ fn of_node(args: &ServeArgs, json: bool) {
             json,
         );
     }
-    for store in &args.store {
+    for store in args.stores() {
         store_name(store.name.as_str(), json);
     }
 }

@@ -21,7 +21,7 @@ use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 use crate::begin::serve::functions::with_functions;
 use crate::begin::serve::http::Server;
 use crate::begin::serve::reloading::Reloading;
-use crate::begin::serve::store_options::{stores, with_limits};
+use crate::begin::serve::store_options::{stores, template, with_limits};
 use crate::begin::serve::topics::with_brokers;
 use crate::client::{identity_file, node_name};
 use crate::command::{DEFAULT_URL, ServeArgs};
@@ -75,7 +75,7 @@ pub(crate) async fn serve(
         .data
         .as_deref()
         .is_some_and(|dir| matches!(dhlrs::joined_name(dir), Ok(Some(_))));
-    let mut is_root = false;
+    let mut is_root = args.templates().next().is_some();
     for store in node.status_of(None).await?.stores {
         if store.authority == "replicated" {
             let control = match node.store(&store.name).await?.control().await {
@@ -312,6 +312,9 @@ fn extended(
     }
     for options in stores {
         builder = builder.store(options);
+    }
+    for option in args.templates() {
+        builder = builder.template(template(args, option));
     }
     builder = with_functions(builder, args)?;
     #[cfg(feature = "_planted-faults")]

@@ -26,5 +26,6 @@ pub(crate) async fn status(client: &Client, json: bool, out: &mut Output) -> Res
     } else {
         render::status_text(&report)
     })?;
+    reports::note_unlisted_stores(&report, json);
     Ok(Exit::Done)
 }

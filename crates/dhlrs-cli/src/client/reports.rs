@@ -43,3 +43,16 @@ async fn in_time<T>(
         .hint("try again, or wait longer with --timeout")),
     }
 }
+
+pub(crate) fn note_unlisted_stores(status: &Status, json: bool) {
+    let Status {
+        node,
+        unlisted_stores,
+        ..
+    } = status;
+    if *unlisted_stores > 0 {
+        let message = format!("{node} has {unlisted_stores} more stores of templates");
+        let hint = "GET /v2/stores at its --http lists all";
+        crate::output::notes::remark("unlisted_stores", &message, hint, json);
+    }
+}

@@ -118,9 +118,9 @@ pub struct InviteArgs {
 #[derive(Debug, clap::Args)]
 pub struct AddStoreArgs {
     /// The action
-    #[arg(value_parser = ["add"])]
+    #[arg(value_parser = ["add", "rm"])]
     pub action: String,
-    /// The store, in the syntax of `serve --store`; the supported options are root=KEY, attachments=all, principals=shared and retain=all
+    /// The store; for `add`, in the syntax of `serve --store`, where the supported options are root=KEY, attachments=all, principals=shared and retain=all
     #[arg(value_name = "NAME[=replicated[,OPTION...]]")]
     pub store: StoreOption,
     /// The connection options.

@@ -546,8 +546,12 @@ pub(super) const STORE: &str = "\
 If the node runs with --data, it reopens the store after a restart. Connect directly to the node,
 as its own user or with a key that has the `admin` right.
 
+`rm` deletes the store with its history and its attachments. A template does not create it again
+until `add` allows that.
+
 Examples:
   dhlrs store add notes
+  dhlrs store rm notes
   dhlrs store add sales-3=replicated,attachments=all";
 
 pub(super) const EXPIRE: &str = "\

@@ -13,6 +13,7 @@ use crate::values::function_settings::{FunctionArgument, FunctionSettings};
 use crate::values::index::IndexOption;
 use crate::values::size::parse_bytes;
 use crate::values::target::NODE_NAME_HINT;
+use crate::values::template::{ServedStore, TemplateOption};
 
 /// Arguments of `serve`.
 #[derive(Debug, clap::Args)]
@@ -67,6 +68,12 @@ pub struct ServeArgs {
     /// - topic=URL: syncs through this broker topic, for replicas that are never online at
     ///   the same time.
     ///
+    /// A NAME that ends in *, as in 'tech-*=replicated', is a template. It creates each store
+    /// with that prefix at its first use, and needs --root-key. Its options are attachments=,
+    /// principals=, and:
+    /// - max=N: the maximum number of stores. The default is 10000.
+    /// - policy=PATTERN:NAME: binds a merge policy in each store, as in orders.*.note:text.
+    ///
     /// Options for a rule store:
     /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and `none` only
     ///   derives conclusions. Reactions over a replicated store need this option. Over a
@@ -78,7 +85,7 @@ pub struct ServeArgs {
     /// - or=MACHINE/PROCESS/STORE: a fallback source, used if the sources before it fail.
     /// - every=DURATION: waits this long after each response before polling again.
     #[arg(long, value_name = "NAME[=KIND[,OPTION]]", verbatim_doc_comment)]
-    pub store: Vec<StoreOption>,
+    pub store: Vec<ServedStore>,
     /// Indexes a field of the records in a bag, to speed up queries (repeatable)
     ///
     /// Queries use the index when they compare the field with a value, or sort by the field. The index is kept in memory, and is
@@ -293,5 +300,21 @@ fn parse_memory(text: &str) -> Result<u64, Failure> {
         bytes if bytes >= 1 << 20 => Ok(bytes),
         _ => Err(Failure::new(FailureKind::Usage, "expected at least 1MiB")
             .hint("write a number with its unit: 512MiB, 4GiB")),
+    }
+}
+
+impl ServeArgs {
+    pub(crate) fn stores(&self) -> impl Iterator<Item = &StoreOption> + Clone {
+        self.store.iter().filter_map(|served| match served {
+            ServedStore::One(store) => Some(&**store),
+            ServedStore::Template(_) => None,
+        })
+    }
+
+    pub(crate) fn templates(&self) -> impl Iterator<Item = &TemplateOption> {
+        self.store.iter().filter_map(|served| match served {
+            ServedStore::One(_) => None,
+            ServedStore::Template(template) => Some(template),
+        })
     }
 }

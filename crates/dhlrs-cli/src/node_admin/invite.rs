@@ -60,7 +60,7 @@ pub(crate) async fn invite(
             FailureKind::Usage,
             "a browser replica needs access to a whole replicated store",
         )
-        .hint("specify a store with --write STORE; `dhlrs stores` lists the stores"));
+        .hint("specify a store with --write STORE; `dhlrs ls` lists the stores"));
     }
     let permits =
         [(Right::Read, args.read), (Right::Write, args.write)].map(|(right, places)| Permit {

@@ -1,5 +1,6 @@
-//! `store add`: adds a store to a running node.
+//! `store add` and `store rm`: add a store to a running node, and delete one.
 
+use dhlrs_path::StoreName;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 
 use crate::client::Client;
@@ -51,6 +52,27 @@ pub(crate) async fn add(
     out.line(&match json {
         true => serde_json::json!({ "address": address, "new": is_new }).to_string(),
         false => address,
+    })?;
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn remove(
+    client: &Client,
+    name: StoreName,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = format!("{}/{name}", client.via());
+    let AdminReply::Edited(change) = client
+        .administer(AdminRequest::RemoveStore { name })
+        .await?
+    else {
+        return Err(unexpected_reply());
+    };
+    out.line(&if json {
+        serde_json::json!({ "address": address, "removed": change.has_changed }).to_string()
+    } else {
+        address
     })?;
     Ok(Exit::Done)
 }

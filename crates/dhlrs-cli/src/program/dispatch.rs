@@ -196,6 +196,9 @@ async fn run(
         Command::Status(_) => status::status(client, json, out).await,
         Command::Access(args) => access::access(client, args.action, json, out).await,
         Command::Forward(args) => forward::forward(client, &args, json, out).await,
+        Command::Store(args) if args.action == "rm" => {
+            store::remove(client, args.store.name, json, out).await
+        }
         Command::Store(args) => store::add(client, args.store, json, out).await,
         Command::Invite(args) => invite::invite(client, args, json, out).await,
         Command::Wait(args) => wait::wait(client, &args).await,

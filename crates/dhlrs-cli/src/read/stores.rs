@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, stream};
 
 use crate::client::Client;
-use crate::client::reports::{ASKED_MAX, others, status_of};
+use crate::client::reports::{ASKED_MAX, note_unlisted_stores, others, status_of};
 use crate::command::ListArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
@@ -30,6 +30,7 @@ pub(crate) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
             false => store_line(None, store),
         })?;
     }
+    note_unlisted_stores(&here, json);
     let mut others = stream::iter(others(&here))
         .map(|node| async move { (node.clone(), status_of(client, node).await) })
         .buffered(ASKED_MAX);
@@ -44,6 +45,7 @@ pub(crate) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
                 continue;
             }
         };
+        note_unlisted_stores(&status, json);
         for store in &status.stores {
             out.line(&match json {
                 true => store_json(&node, store),

@@ -51,9 +51,11 @@ fn the_file_says_what_flags_say() {
     assert_eq!(args.name.unwrap().to_string(), "base/main");
     assert_eq!(args.listen, ["ws://[::1]:1", "ws://[::1]:2"]);
     assert_eq!(args.connect, ["ws://x:1"]);
-    assert_eq!(args.store.len(), 3);
+    let [_, _, dhlrs_cli::ServedStore::One(third)] = &args.store[..] else {
+        panic!("{:?}", args.store);
+    };
     assert_eq!(
-        args.store[2].kind,
+        third.kind,
         dhlrs_cli::StoreKind::Replicated {
             root: None,
             retains_all: false

@@ -83,6 +83,7 @@ mod spreadsheets;
 mod status;
 mod stream;
 mod targets;
+mod templates;
 mod terminal;
 mod thin;
 mod transactions;

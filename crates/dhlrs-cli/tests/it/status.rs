@@ -81,6 +81,7 @@ fn status() -> Status {
         history_bytes: None,
         links_max: 1_024,
         streams_max: None,
+        unlisted_stores: 0,
         trusted: Vec::new(),
     }
 }

@@ -3,18 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::StoreName;
-use dhlrs_store::RequestId;
+use dhlrs_store::{RequestId, Store};
+use dhlrs_wire::access::Permit;
 use dhlrs_wire::{
     AirtimeReport, HistoryStart, PartPhase, PeerStatus, Problem, ProblemKind, Problems, Revision,
-    RouteStatus, Status, TopicStatus,
+    RouteStatus, Status, StoreStatus, TopicStatus,
 };
 
 use crate::engine::Engine;
 use crate::engine::step::Step;
 use crate::port::CallId;
+use crate::requests::origin::Origin;
 
 /// The maximum number of authors that a status lists as delaying the compaction of one store.
 const DELAYING_NAMES_MAX: usize = 32;
+/// The maximum number of stores of templates that a status lists, because it must fit in one message.
+const TEMPLATE_STORES_LISTED_MAX: usize = 1_000;
 
 /// The parts of the status that only the driver knows.
 #[derive(Debug, Default)]
@@ -34,6 +38,14 @@ pub(super) struct DriverReports {
     history_starts: BTreeMap<String, HistoryStart>,
     streams_max: Option<u64>,
     commit: Option<&'static str>,
+}
+
+impl DriverReports {
+    fn status_of(&self, store: &Store) -> StoreStatus {
+        let mut status = store.status();
+        status.history = self.history_starts.get(&status.name).copied();
+        status
+    }
 }
 
 impl Engine {
@@ -91,6 +103,13 @@ impl Engine {
                 .flat_map(|store| store.problems(now)),
         );
         problems
+    }
+
+    /// Returns the status of each store in which the permits give a right.
+    #[must_use]
+    pub fn status_of_stores(&self, permits: &[Permit]) -> Vec<StoreStatus> {
+        let stores = self.stores_in(permits);
+        stores.map(|store| self.reports.status_of(store)).collect()
     }
 
     /// Sets the bytes that the process has sent by radio.
@@ -188,7 +207,35 @@ impl Step<'_> {
         })
     }
 
-    pub(super) fn status(&mut self, is_detailed: bool) -> Status {
+    /// Returns the stores that the status lists for the request `id`, and the number of omitted ones. A store that is not
+    /// open is always listed.
+    fn listed_stores(&self, id: u64) -> (Vec<&Store>, u64) {
+        let (stores, request) = (&self.router.stores, self.router.requests.pending().get(id));
+        let names = match request.map(|request| &request.origin) {
+            Some(Origin::Link {
+                peer,
+                sight: Some(_),
+                ..
+            }) => stores.names_in(self.router.peers.trust(peer).principal.permits()),
+            _ => stores.names(),
+        };
+        let (mut listed, mut of_templates, mut omitted) = (Vec::new(), 0, 0);
+        for (name, store) in names
+            .iter()
+            .filter_map(|name| Some((name, stores.get(name)?)))
+        {
+            let is_of_template = store.is_open() && stores.has_template_for(name);
+            of_templates += usize::from(is_of_template);
+            if is_of_template && of_templates > TEMPLATE_STORES_LISTED_MAX {
+                omitted += 1;
+            } else {
+                listed.push(store);
+            }
+        }
+        (listed, omitted)
+    }
+
+    pub(super) fn status(&mut self, id: u64, is_detailed: bool) -> Status {
         let problems = if is_detailed {
             self.problems()
         } else {
@@ -210,9 +257,9 @@ impl Step<'_> {
             via: next_hop.via.clone(),
             hops: next_hop.hops,
         });
-        let stores = self.router.stores.iter().map(|(_, store)| {
-            let mut status = store.status();
-            status.history = self.reports.history_starts.get(&status.name).copied();
+        let (stores, unlisted_stores) = self.listed_stores(id);
+        let stores = stores.into_iter().map(|store| {
+            let mut status = self.reports.status_of(store);
             if is_detailed {
                 status.indexes = store.indexes();
                 let delaying = store
@@ -249,6 +296,7 @@ impl Step<'_> {
             history_bytes: self.reports.history_bytes,
             links_max: links.sessions_max() as u64,
             streams_max: self.reports.streams_max,
+            unlisted_stores,
             trusted: Vec::new(),
         }
     }

@@ -1,9 +1,10 @@
 //! One step of the engine: handles an input and all its consequences.
 
-use dhlrs_link::LinkInput;
+use dhlrs_link::{LinkInput, Peer};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::Input as StoreInput;
 use dhlrs_store::StrongInput;
+use dhlrs_wire::access::Principal;
 use dhlrs_wire::{Refusal, RefusalKind, Reply, Request};
 
 use crate::blobs::Blobs;
@@ -52,6 +53,22 @@ impl Step<'_> {
         let (now, router) = (self.router.now, &mut self.router);
         match input {
             Input::Access(list) => router.peers.set_access(now, list, router.out),
+            Input::Lend {
+                peer,
+                principal,
+                for_ms,
+            } => router.peers.lend(now, peer, principal, for_ms, router.out),
+            Input::EndLoan(key) => {
+                let is_meant = |peer: &Peer, _: &Principal| key.is_none_or(|key| key == peer.key);
+                router.peers.end_loans(now, is_meant, router.out);
+            }
+            Input::UseStore {
+                call,
+                store,
+                timeout_ms,
+            } => router.use_store(call, store, timeout_ms),
+            Input::StoreCreated { store, result } => router.store_created(&store, &result),
+            Input::CloseStore(store) => self.close_store(&store),
             Input::Administered { id, result } => {
                 router.complete(id, result.map(|reply| Reply::Admin(Box::new(reply))));
                 router.peers.end_admin_call(now, id, router.out);
@@ -222,7 +239,7 @@ impl Step<'_> {
     fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: Request) {
         let answer = match request {
             Request::Status { is_detailed } => {
-                Ok(Reply::Status(Box::new(self.status(is_detailed))))
+                Ok(Reply::Status(Box::new(self.status(id, is_detailed))))
             }
             Request::Names { keys } => Ok(Reply::Names(self.replication.names.of_keys(keys))),
             Request::Roster(store) => Ok(Reply::Roster(
@@ -313,6 +330,21 @@ impl Step<'_> {
         self.router.complete(id, answer);
     }
 
+    fn close_store(&mut self, name: &StoreName) {
+        let router = &mut self.router;
+        router.end_requests_of(name);
+        // The replicas sign in again, and learn that the store is gone.
+        let has_store = |_: &Peer, user: &Principal| {
+            user.permits()
+                .iter()
+                .any(|permit| permit.names(name.as_str()))
+        };
+        router.peers.end_loans(router.now, has_store, router.out);
+        self.drain_all();
+        self.replication.remove_store(self.router.now, name);
+        self.router.stores.remove(name);
+    }
+
     fn link_input(&mut self, input: LinkInput) {
         let Router {
             now, peers, out, ..
@@ -343,6 +375,9 @@ impl Step<'_> {
 
     fn tick(&mut self) {
         self.link_input(LinkInput::Tick);
+        self.router
+            .peers
+            .expire_loans(self.router.now, self.router.out);
         self.router
             .peers
             .announce_if_due(self.router.now, self.router.out);

@@ -13,6 +13,7 @@ use dhlrs_wire::access::{Holder, Permit, Principal, PrincipalKind, Right};
 
 use crate::access::{AccessList, Trust};
 use crate::peers::Peers;
+use crate::peers::loans::Loans;
 use crate::port::Output;
 
 #[derive(Debug)]
@@ -27,6 +28,7 @@ pub(super) struct Gate {
     allowed: Admission,
     /// The access list. `None`: the process has no access file, and trusts its own user.
     list: Option<AccessList>,
+    pub(super) loans: Loans,
     /// The version of the cluster's rights that `list` has. `None`: the list comes from an access file.
     rights_version: Option<u64>,
     /// The callers of the admin requests in flight, by request id.
@@ -36,13 +38,14 @@ pub(super) struct Gate {
 }
 
 impl Gate {
-    pub(super) const fn new(key: PublicKey, allowed: Admission) -> Self {
+    pub(super) fn new(key: PublicKey, allowed: Admission) -> Self {
         Self {
             key,
             other_key: None,
             user_key: None,
             allowed,
             list: None,
+            loans: Loans::default(),
             rights_version: None,
             admin_callers: BTreeMap::new(),
             leaving: Vec::new(),
@@ -51,8 +54,8 @@ impl Gate {
 
     /// Returns a key's rights, or `None` if it has no rights.
     pub(super) fn trust(&self, key: &PublicKey, approach: Approach) -> Option<Trust> {
-        if let Some(listed) = self.listed(key) {
-            return Some(listed.clone());
+        if let Some(trust) = self.listed(key).or_else(|| self.loans.trust(key)) {
+            return Some(trust.clone());
         }
         let is_user = approach.is_own_user() || self.user_key == Some(*key);
         let (kind, permit) = if self.is_own(key) {
@@ -217,9 +220,11 @@ impl Peers {
                 _ if has_changed && listed.is_none() => {
                     (EndingKind::Denied, "the rights of the key were withdrawn")
                 }
-                Some(why) => (EndingKind::Denied, why),
-                None if has_changed => (EndingKind::Done, "the rights of the key have changed"),
-                None => continue,
+                Some(why) if self.gate.loans.trust(&peer.key).is_none() => {
+                    (EndingKind::Denied, why)
+                }
+                _ if has_changed => (EndingKind::Done, "the rights of the key have changed"),
+                _ => continue,
             };
             if self
                 .gate
@@ -237,7 +242,7 @@ impl Peers {
             admission = self.gate.allowed.clone();
             list.restrict(&mut admission);
         }
-        *self.links.admission_mut() = admission;
+        self.links.admission_mut().replace_keys(admission);
     }
 
     /// Drops the routes that a neighbour may not announce.

@@ -6,7 +6,6 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
-use dhlrs_wire::access::Right;
 use dhlrs_wire::{Answer, ControlRequest, Problem, ProblemKind, Reply, Request};
 
 use crate::replication::Replication;
@@ -26,12 +25,14 @@ impl Replication {
         id: &[u8; 32],
         may_ask: bool,
     ) {
-        let stores = router.stores.iter();
-        let replicas = stores.filter(|(name, store)| {
-            store.authority() == Authority::Replicated
-                && router.peers.has_store(peer, Right::Read, name)
-        });
-        let names: Vec<StoreName> = replicas.map(|(name, _)| name.clone()).collect();
+        let link = self
+            .link_ids
+            .get(&peer.name)
+            .and_then(|id| self.links.get(id));
+        let names = link.into_iter().flat_map(|link| &link.introduced_stores);
+        let is_replica = |store: &Store| store.authority() == Authority::Replicated;
+        let names = names.filter(|name| router.stores.get(name).is_some_and(is_replica));
+        let names: Vec<StoreName> = names.cloned().collect();
         for name in names {
             let theirs = StoreAddress::new(peer.name.clone(), name.clone());
             if StoreId::new(name.as_str(), None).as_bytes() == id {

@@ -62,6 +62,11 @@ impl Roster {
         self.contacts.insert(name, contact);
     }
 
+    pub(super) fn forget(&mut self, now: Time, store: &StoreName) {
+        self.contacts.retain(|(of, _), _| of != store);
+        self.save_within(now, ROSTER_SAVE_MS);
+    }
+
     fn save_within(&mut self, now: Time, ms: u64) {
         if self.is_kept {
             self.save_ms = Some(self.save_ms.unwrap_or(u64::MAX).min(now.monotonic_ms + ms));
@@ -73,7 +78,10 @@ impl Roster {
         &'a self,
         store: &StoreName,
     ) -> impl Iterator<Item = (PublicKey, &'a LastContact)> + use<'a> {
-        let mut all = Vec::from_iter(self.contacts.iter().filter(|((of, _), _)| of == store));
+        let from = self
+            .contacts
+            .range((store.clone(), PublicKey::from_bytes([0; 32]))..);
+        let mut all = Vec::from_iter(from.take_while(|((of, _), _)| of == store));
         all.sort_by_key(|(_, contact)| (&contact.node, std::cmp::Reverse(contact.wall_ms)));
         all.dedup_by_key(|(_, contact)| &contact.node);
         all.into_iter().map(|((_, key), contact)| (*key, contact))
@@ -91,12 +99,13 @@ impl Replication {
         let Some(store) = router.stores.get(name) else {
             return Vec::new();
         };
-        self.refresh_roster(router.now, router.stores);
-        let linked = self
-            .links
-            .values()
-            .filter(|link| link.shared_stores.contains(name));
-        let linked = BTreeSet::from_iter(linked.map(|link| link.peer.key));
+        let mut linked = BTreeSet::new();
+        for (link, key) in Vec::from_iter(self.replica_links(name).map(|(id, peer)| (id, peer.key)))
+        {
+            self.refresh_link(router.now, router.stores, link);
+            self.roster.save_within(router.now, ROSTER_REFRESH_MS);
+            linked.insert(key);
+        }
         let is_unmet = |key: &PublicKey| {
             *key != router.peers.key() && !self.roster.contacts.contains_key(&(name.clone(), *key))
         };
@@ -151,7 +160,12 @@ impl Replication {
     }
 
     /// Returns the replicas that were on another branch of the control log at their last contact.
-    pub(super) fn fork_problems(&mut self, now: Time, stores: &Stores) -> Vec<Problem> {
+    pub(super) fn fork_problems(
+        &mut self,
+        now: Time,
+        peers: &Peers,
+        stores: &Stores,
+    ) -> Vec<Problem> {
         self.refresh_roster(now, stores);
         let mut problems = Vec::new();
         for (name, store) in stores
@@ -174,7 +188,16 @@ impl Replication {
             let since_ms = synced_ms.max(now.wall_ms.saturating_sub(CUT_OFF_PROBLEM_MS));
             for (key, contact) in self.roster.newest(name) {
                 let is_recent = contact.wall_ms >= since_ms;
-                if contact.state == ContactState::CutOff && is_recent && !store.is_revoked(&key) {
+                // A replica that signs in rejoins by itself, under another name.
+                let signs_in = || {
+                    !peers.admits_key(&key)
+                        && (store.is_browser(&key) || stores.has_template_for(name))
+                };
+                if contact.state == ContactState::CutOff
+                    && is_recent
+                    && !store.is_revoked(&key)
+                    && !signs_in()
+                {
                     problems.push(
                         Problem::new(kind, other_branch(&contact.node)).in_store(name.as_str()),
                     );
@@ -220,7 +243,7 @@ pub(super) fn other_branch(node: &dhlrs_path::NodeName) -> String {
 }
 
 /// At a root-key node with an access file, returns the grants that exceed the rights of their keys.
-pub(super) fn grant_problems(peers: &Peers, stores: &Stores) -> Vec<Problem> {
+pub(super) fn grant_problems(roster: &Roster, peers: &Peers, stores: &Stores) -> Vec<Problem> {
     use PrincipalKind::{Allowed, Key, Own};
 
     let mut problems = Vec::new();
@@ -229,6 +252,12 @@ pub(super) fn grant_problems(peers: &Peers, stores: &Stores) -> Vec<Problem> {
         .filter(|(_, store)| peers.has_access_list() && store.has_root_key())
     {
         for key in authors(store) {
+            // A browser that signs in has no line. It links only with this node, which enforces its rights. In the store of
+            // a template, a key that was never a neighbour is the node's own from before a restore.
+            let has_met = || roster.contacts.contains_key(&(name.clone(), key));
+            if store.is_browser(&key) || stores.has_template_for(name) && !has_met() {
+                continue;
+            }
             let mut principals = peers.principals_of(&Holder::Key(key, None));
             principals.retain(|(_, principal)| matches!(principal.kind(), Key | Allowed | Own));
             let permits = principals

@@ -131,10 +131,6 @@ impl Router<'_> {
 
     /// Checks the route of a request, and adds the neighbour to the senders that need a grant.
     fn check_passage(&self, peer: &Peer, request: &mut NewRequest) -> Result<(), Refusal> {
-        use RequestEffect::{
-            ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
-        };
-
         let (node, ends_here) = (self.node(), self.answers_to(&request.target));
         if !ends_here && !self.peers.relays() {
             let message = format!(
@@ -143,23 +139,30 @@ impl Router<'_> {
             );
             return Err(Refusal::new(RefusalKind::NoRoute, message));
         }
-        if self.requests.neighbours_only_read && request.body.facts().effect != Reads {
+        if self.requests.neighbours_only_read && request.body.facts().effect != RequestEffect::Reads
+        {
             let message =
                 format!("{node} signs only its own writes: write to another replica of the store");
             return Err(Refusal::new(RefusalKind::Denied, message)
                 .with_cause(dhlrs_wire::RefusalCause::BrowserReplica));
         }
-        let effect = request.body.facts().effect;
-        let kind = match effect {
-            // The store authorises control requests.
-            Reads | ClosesSession | Decides => return Ok(()),
-            // Senders know that this refusal has consumed no session counter, so a forward keeps its changes.
-            Writes => RefusalKind::Denied,
-            OpensSession | Maintains | Repairs | Uploads => RefusalKind::NotGranted,
-        };
-        if !self.peers.trust(peer).principal.is_admin() {
+        if refusal_without_grant(request.body.facts().effect).is_some()
+            && !self.peers.trust(peer).principal.is_admin()
+        {
             request.senders.push(peer.key);
         }
+        self.check_grants(peer, request)
+    }
+
+    /// Checks the grants of a request's senders, if its store has a root key.
+    pub(super) fn check_grants(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
+        use RequestEffect::{OpensSession, Writes};
+
+        let (node, ends_here) = (self.node(), self.answers_to(&request.target));
+        let effect = request.body.facts().effect;
+        let Some(kind) = refusal_without_grant(effect) else {
+            return Ok(());
+        };
         let Some(name) = &request.store else {
             return Ok(());
         };
@@ -198,5 +201,20 @@ impl Router<'_> {
             return Err(Refusal::new(kind, message));
         }
         Ok(())
+    }
+}
+
+/// `None`: a request with this effect needs no grant.
+const fn refusal_without_grant(effect: RequestEffect) -> Option<RefusalKind> {
+    use RequestEffect::{
+        ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
+    };
+
+    match effect {
+        // The store authorises control requests.
+        Reads | ClosesSession | Decides => None,
+        // Senders know that this refusal has consumed no session counter, so a forward keeps its changes.
+        Writes => Some(RefusalKind::Denied),
+        OpensSession | Maintains | Repairs | Uploads => Some(RefusalKind::NotGranted),
     }
 }

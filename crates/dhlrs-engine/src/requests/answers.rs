@@ -183,6 +183,14 @@ impl Router<'_> {
         }
     }
 
+    /// Ends the requests of a store that is about to be dropped.
+    pub(crate) fn end_requests_of(&mut self, store: &StoreName) {
+        let message = format!("the store {store} was removed");
+        for id in self.requests.pending.of_store(store) {
+            self.abort(id, Refusal::new(RefusalKind::NoStore, &message));
+        }
+    }
+
     /// Ends the requests that were passed on to the former leader of a store.
     pub(crate) fn leader_changed(&mut self, store: &StoreName) {
         let message = format!("{store} has changed its leader");

@@ -173,7 +173,10 @@ impl Router<'_> {
         self.send(peer, Message::Request(Box::new(message)));
     }
 
-    fn execute(&mut self, new: NewRequest, names_shard: bool) {
+    pub(super) fn execute(&mut self, new: NewRequest, names_shard: bool) {
+        let Some(new) = self.unless_store_is_new(new) else {
+            return;
+        };
         let (origin, source, store, timeout_ms) =
             (new.origin, new.source, new.store, new.timeout_ms);
         let request = new.body;
@@ -343,15 +346,8 @@ impl Router<'_> {
     }
 
     fn no_store(&self, name: &StoreName) -> Refusal {
-        let stores: Vec<&str> = self.stores.iter().map(|(name, _)| name.as_str()).collect();
-        let message = match stores.as_slice() {
-            [] => format!("{} has no store {name}: it has none", self.node()),
-            _ => format!(
-                "{} has no store {name}: it has {}",
-                self.node(),
-                stores.join(", ")
-            ),
-        };
+        let (node, stores) = (self.node(), self.stores.listing());
+        let message = format!("{node} has no store {name}: it has {stores}");
         Refusal::new(RefusalKind::NoStore, message)
     }
 }

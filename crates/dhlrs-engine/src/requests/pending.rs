@@ -261,6 +261,16 @@ impl PendingTable {
         passed_on.map(|(id, _)| *id).collect()
     }
 
+    /// Returns the ids of the requests to a local store, and of those that it has made.
+    pub(crate) fn of_store(&self, name: &StoreName) -> Vec<u64> {
+        let concerns = |pending: &Pending| {
+            matches!(&pending.place, Destination::Store(store) | Destination::Blobs(store) if store == name)
+                || matches!(&pending.origin, Origin::Store { store, .. } if store == name)
+        };
+        let own = self.by_id.iter().filter(|(_, pending)| concerns(pending));
+        own.map(|(id, _)| *id).collect()
+    }
+
     /// Returns the watches that have begun.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &Pending> {
         self.by_id.values().filter(|pending| pending.streaming)

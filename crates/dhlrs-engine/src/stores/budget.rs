@@ -68,6 +68,11 @@ impl Budget {
         self.window_bytes = self.window_bytes - old.window_bytes + row.counted.window_bytes;
     }
 
+    pub(super) fn forget(&mut self, row: &Row) {
+        self.data_bytes -= with_reserve(&row.counted);
+        self.window_bytes -= row.counted.window_bytes;
+    }
+
     /// Updates the state, and shrinks windows that exceed their share.
     pub(super) fn balance(&mut self, table: &mut Table) {
         let Some(bytes_max) = self.bytes_max else {

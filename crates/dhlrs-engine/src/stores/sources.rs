@@ -48,11 +48,17 @@ impl Stores {
 
     /// Notifies all stores when the last store has opened, and thus all rules have declared the stores that they read.
     pub(crate) fn note_open_stores(&mut self) {
-        if self.awaits_stores && self.iter().all(|(_, store)| store.is_open()) {
-            self.awaits_stores = false;
+        while let Some(name) = self.awaited.get(self.opened) {
+            if self.get(name).is_some_and(|store| !store.is_open()) {
+                return;
+            }
+            self.opened += 1;
+        }
+        self.opened = 0;
+        for name in std::mem::take(&mut self.awaited) {
             // Only its log shows the kind of a store that the configuration does not name.
             self.is_catalog_stale |= self.has_rules;
-            for store in self.iter_mut() {
+            if let Some(store) = self.get_mut(&name) {
                 store.await_readers(false);
             }
         }
@@ -92,8 +98,8 @@ impl Stores {
             let followers = self.followers(&name);
             let revision = self.get(&name).map_or(0, |store| store.revision().number);
             let mut readers = followers.iter().filter_map(|reader| self.get(reader));
-            let is_processed =
-                !self.awaits_stores && readers.all(|reader| reader.has_processed(&name, revision));
+            let is_processed = self.awaited.is_empty()
+                && readers.all(|reader| reader.has_processed(&name, revision));
             if self
                 .get_mut(&name)
                 .is_some_and(|store| store.prepare_stop(is_processed))
@@ -110,7 +116,7 @@ impl Stores {
     }
 
     /// Returns the rule stores that read a store, directly or through other rule stores.
-    fn followers(&self, store: &StoreName) -> Vec<StoreName> {
+    pub(crate) fn followers(&self, store: &StoreName) -> Vec<StoreName> {
         let followers = self
             .follows
             .iter()

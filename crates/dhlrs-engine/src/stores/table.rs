@@ -52,6 +52,20 @@ impl Table {
         self.timers.touched.push(name);
     }
 
+    pub(super) fn remove(&mut self, name: &StoreName) -> Option<Row> {
+        self.row_mut(name)?;
+        self.timers.touched.retain(|touched| touched != name);
+        self.rows.remove(name)
+    }
+
+    /// Returns the names from `first` on.
+    pub(super) fn names_from(
+        &self,
+        first: &StoreName,
+    ) -> impl Iterator<Item = &StoreName> + use<'_> {
+        self.rows.range(first..).map(|(name, _)| name)
+    }
+
     pub(super) fn get(&self, name: &StoreName) -> Option<&Store> {
         Some(&self.rows.get(name)?.store)
     }

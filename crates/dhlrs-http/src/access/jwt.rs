@@ -8,6 +8,8 @@ mod settings;
 mod signatures;
 pub(crate) mod user;
 
+use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
@@ -81,7 +83,7 @@ impl Jwt {
 
     /// Parses the lines `issuer ISSUER`, `audience AUDIENCE`, `secret SECRET` or `jwks URL|FILE`,
     /// `trust email|phone_number`, and lines of rights: `[if CONDITION:] read|write [nodes] [STORE[/PATH]]…`. A label of a
-    /// path can be `{CLAIM}`. If `jwks` is a URL, the router fetches the keys and keeps them up to date.
+    /// path can be `{CLAIM}`, and a store can be `PREFIX*` or, for a template, `PREFIX{CLAIM}`. If `jwks` is a URL, the router fetches the keys and keeps them up to date.
     ///
     /// # Errors
     ///
@@ -146,16 +148,15 @@ impl Jwt {
     #[doc(hidden)]
     pub fn warn_of_lacking_stores(&self, node: &NodeHandle) {
         let settings = self.trust().settings;
-        for store in node.lacking_stores(settings.lines.iter().map(|line| &line.pattern)) {
-            tracing::warn!(
-                "the rights of JWTs refer to the store {store}, which does not exist on this node: correct the name, or add the store"
-            );
+        let mistakes = settings.lines.iter().flat_map(|line| line.mistakes(node));
+        for mistake in BTreeSet::from_iter(mistakes) {
+            tracing::warn!("{mistake}");
         }
     }
 
     /// Verifies a token. If the signing key may be new, waits for the next fetch of the JWKS.
-    pub(crate) async fn user_of(&self, token: &[u8]) -> Result<User, Failure> {
-        User::new(self.verify(token).await?)
+    pub(crate) async fn user_of(&self, token: &[u8], node: &NodeHandle) -> Result<User, Failure> {
+        User::new(self.verify(token).await?, node)
     }
 
     async fn verify(&self, token: &[u8]) -> Result<Verified, Failure> {
@@ -177,7 +178,11 @@ impl Jwt {
 
     /// Returns the principal of a token, and why each other line of rights does not apply. Instead of a token, `text` can
     /// be the subject of a valid one, or its claims as a JSON object.
-    pub(crate) async fn explain(&self, text: &str) -> Result<(Principal, Vec<String>), String> {
+    pub(crate) async fn explain(
+        &self,
+        text: &str,
+        node: &NodeHandle,
+    ) -> Result<(Principal, Vec<String>), String> {
         let claims = if text.starts_with('{') {
             serde_json::from_str(text)
                 .map_err(|why| format!("the claims are not valid JSON: {why}"))?
@@ -192,10 +197,10 @@ impl Jwt {
         let settings = self.trust().settings;
         for line in &settings.lines {
             match line
-                .permit(Claims::new(&claims, &settings.trusted))
+                .grant(Claims::new(&claims, &settings.trusted), node)
                 .map_err(|failure| failure.message)?
             {
-                Ok(permit) => permits.push(permit),
+                Ok(granted) => permits.push(granted.permit),
                 Err(why) => unmet.push(format!("`{line}` grants nothing: {why}")),
             }
         }
@@ -209,6 +214,34 @@ impl Jwt {
         async move {
             let mut trust = shared.trust.subscribe();
             _ = trust.wait_for(|trust| !user.rests_on(trust)).await;
+        }
+    }
+
+    pub(crate) fn still_admits(&self, user: &User) -> bool {
+        user.rests_on(&self.trust())
+    }
+
+    /// Ends the sign-ins of all replicas whenever the settings change, or a signing key is removed. They then sign in again.
+    pub(crate) fn end_outdated_sign_ins(
+        &self,
+        node: NodeHandle,
+    ) -> impl Future<Output = Infallible> + use<> {
+        let shared = self.shared.clone();
+        let mut changes = shared.trust.subscribe();
+        let mut known = changes.borrow_and_update().clone();
+        async move {
+            // The sender must outlive the loop.
+            let _shared = shared;
+            loop {
+                _ = changes.changed().await;
+                let trust = changes.borrow_and_update().clone();
+                let is_kept =
+                    |old: &Key| trust.keys().any(|key| key.fingerprint == old.fingerprint);
+                if !Arc::ptr_eq(&known.settings, &trust.settings) || !known.keys().all(is_kept) {
+                    node.end_sign_in(None).await;
+                }
+                known = trust;
+            }
         }
     }
 

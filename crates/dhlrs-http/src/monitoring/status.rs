@@ -26,7 +26,10 @@ const ASKED_NODES_MAX: usize = 64;
 const ANSWER_MS_MAX: u64 = 1_000;
 
 pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<Response, Failure> {
-    let here = node.status_of(None).await?;
+    let mut here = node.status_of(None).await?;
+    if here.unlisted_stores > 0 {
+        here.stores = node.stores_in(principal.permits()).await?;
+    }
     let others = here.routes.iter().map(|route| route.node.clone());
     let mut others: Vec<NodeName> = others
         .filter(|name| principal.reaches_nodes() && *name != here.node)

@@ -111,6 +111,20 @@ impl Target {
         self.other_readings.is_empty()
     }
 
+    /// Lets a template create the store, if this is its first permitted use.
+    pub(crate) async fn create_if_new(
+        &self,
+        node: &NodeHandle,
+        principal: &Principal,
+        is_write: bool,
+    ) -> Result<(), Failure> {
+        let store = self.store.store();
+        if self.is_here && node.creates_for(principal, store, is_write) {
+            Box::pin(node.use_store(store)).await?;
+        }
+        Ok(())
+    }
+
     /// Decides the segments whose meaning depends on the tree. `#N` is a position if its bag is a list. A missing label
     /// with dots is refused if its split path exists. Only the paths that the caller may read count.
     pub(crate) async fn settle(

@@ -25,7 +25,7 @@ use crate::request::target::V2;
 use crate::response::failure::Failure;
 use crate::response::json_answer;
 use crate::server::store_requests::{self, Resource};
-use crate::server::{batch, link, socket};
+use crate::server::{batch, link, sign_in, socket};
 use crate::state::Api;
 use crate::state::large_bodies::LARGE_BYTES_MIN;
 use crate::stream::bundle;
@@ -44,6 +44,7 @@ pub(super) enum Route {
     Page,
     Files,
     Link,
+    SignIn,
     OpenApi,
     Health,
     Readiness,
@@ -68,6 +69,7 @@ const ROUTES: &[(&str, Route)] = &[
     ("/app/", Route::Files),
     ("/app/{*file}", Route::Files),
     ("/link", Route::Link),
+    ("/replicas", Route::SignIn),
     ("/openapi.json", Route::OpenApi),
     ("/healthz", Route::Health),
     ("/readyz", Route::Readiness),
@@ -105,7 +107,7 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
         let mounts: &[(&str, Route)] = match route {
             // Leave `/app/` free for the embedding program's own routes.
             Route::Files if options.files.is_none() => &[],
-            Route::Link if !options.has_links => &[],
+            Route::Link | Route::SignIn if !options.has_links => &[],
             Route::Socket if !options.has_sockets => &[],
             _ => &route.mounts(),
         };
@@ -233,6 +235,11 @@ pub(super) async fn dispatch(
         Route::Unversioned => Err(unversioned(request)),
         Route::Files => Box::pin(files::get(api.options.files.as_ref(), request)).await,
         Route::Link => link::open(api, request),
+        Route::SignIn => {
+            principal()?;
+            parameters()?.only(&[])?;
+            Box::pin(sign_in::execute(api, request, body)).await
+        }
         Route::Socket => socket::open(api, request, caller),
         Route::OpenApi => Ok(json_answer(StatusCode::OK, openapi::document().to_string())),
         Route::Health => {
@@ -315,7 +322,7 @@ impl Route {
         let mut routes = ROUTES.iter().filter(|(_, route)| {
             !matches!(
                 route,
-                Self::Page | Self::Files | Self::Link | Self::Socket | Self::Batch
+                Self::Page | Self::Files | Self::Link | Self::SignIn | Self::Socket | Self::Batch
             )
         });
         routes.find_map(|&(pattern, route)| matches(pattern).then_some(route))
@@ -325,7 +332,9 @@ impl Route {
     fn mounts(self) -> Vec<(&'static str, Self)> {
         match self {
             Self::Page | Self::Files | Self::Link | Self::Unversioned => vec![("", self)],
-            Self::Streams | Self::Batch | Self::Socket | Self::Work => vec![(V2, self)],
+            Self::Streams | Self::Batch | Self::Socket | Self::Work | Self::SignIn => {
+                vec![(V2, self)]
+            }
             Self::Stores | Self::Tree | Self::Transaction => {
                 vec![(V2, self), ("", Self::Unversioned)]
             }
@@ -343,9 +352,12 @@ impl Route {
     const fn methods(self) -> &'static str {
         match self {
             Self::Tree | Self::Unversioned => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
-            Self::Transaction | Self::Evaluation | Self::Streams | Self::Batch | Self::Work => {
-                "POST, OPTIONS"
-            }
+            Self::Transaction
+            | Self::Evaluation
+            | Self::Streams
+            | Self::Batch
+            | Self::Work
+            | Self::SignIn => "POST, OPTIONS",
             _ => "GET, HEAD, OPTIONS",
         }
     }

@@ -34,6 +34,8 @@ pub(super) async fn execute(
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
+    let is_write = !request.method.is_safe();
+    target.create_if_new(&api.node, principal, is_write).await?;
     if !target.is_settled() {
         Box::pin(target.settle(&api.node, principal)).await?;
     }

@@ -16,7 +16,7 @@ impl PrincipalSource for Api {
     fn named<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<Principal>, String>> {
         Box::pin(async move {
             if let Some((jwt, user)) = self.options.jwt.as_ref().zip(name.strip_prefix("jwt:")) {
-                return Ok(vec![jwt.explain(user).await?.0]);
+                return Ok(vec![jwt.explain(user, &self.node).await?.0]);
             }
             match &self.options.callers {
                 Callers::With(tokens) => Ok(tokens.named(name)),
@@ -30,7 +30,7 @@ impl PrincipalSource for Api {
             let Some((jwt, user)) = self.options.jwt.as_ref().zip(name.strip_prefix("jwt:")) else {
                 return Vec::new();
             };
-            let explained = jwt.explain(user).await;
+            let explained = jwt.explain(user, &self.node).await;
             explained.map(|(_, unmet)| unmet).unwrap_or_default()
         })
     }

@@ -31,7 +31,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 pub(crate) struct Users {
     jwt: Jwt,
     node: NodeHandle,
-    /// The task that fetches keys. It ends with the router.
+    /// The tasks that fetch keys and end sign-ins. They end with the router.
     fetching: OnceLock<JoinSet<Option<Infallible>>>,
     shares: Mutex<Shares>,
 }
@@ -89,7 +89,7 @@ impl Users {
             return Err(no_token());
         };
         self.start_fetching();
-        let user = Arc::new(self.jwt.user_of(token).await?);
+        let user = Arc::new(self.jwt.user_of(token, &self.node).await?);
         request.extensions.insert(user.clone());
         self.charge(request)?;
         Ok(user.principal.clone())
@@ -111,13 +111,14 @@ impl Users {
     }
 
     fn start_fetching(&self) {
-        let task = || {
+        self.fetching.get_or_init(|| {
+            let (supervisor, mut tasks) = (self.node.supervisor(), JoinSet::new());
             let following = self.jwt.clone().follow_keys(self.node.clone());
-            self.node
-                .supervisor()
-                .task("the fetcher of keys for JWTs", following)
-        };
-        self.fetching.get_or_init(|| JoinSet::from_iter([task()]));
+            tasks.spawn(supervisor.task("the fetcher of keys for JWTs", following));
+            let ending = self.jwt.end_outdated_sign_ins(self.node.clone());
+            tasks.spawn(supervisor.task("the guard of sign-ins", ending));
+            tasks
+        });
     }
 }
 

@@ -95,6 +95,7 @@ async fn parse(
         ));
     }
     let mut target = access::target(principal, path, api.node.name())?;
+    target.create_if_new(&api.node, principal, false).await?;
     target.settle(&api.node, principal).await?;
     target.read_by(principal, false);
     access::check_place(principal, Right::Read, &target, &target.prefix())?;

@@ -17,9 +17,11 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::admin::store_tasks::for_each_store;
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
-use crate::supervisor::{Tasks, joined};
+use crate::mailbox::shared::Published;
+use crate::supervisor::joined;
 
 const FIRST_RETRY: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 3_600);
@@ -35,22 +37,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Runs a collector for each store that has the option, until the node stops.
 pub(crate) async fn collect_attributions(node: NodeHandle) {
-    let mut stores = node.shared.published.subscribe();
-    let mut running = BTreeSet::new();
-    let mut collectors = Tasks::new(&node.shared.supervisor);
-    loop {
-        for (store, published) in stores.borrow_and_update().iter() {
-            if published.borrow().collects_attributions && running.insert(store.clone()) {
-                collectors.task(
-                    "a collector of attributions",
-                    Collector::new(node.clone(), store.clone()).run(),
-                );
-            }
-        }
-        if stores.changed().await.is_err() {
-            return;
-        }
-    }
+    let is_wanted = |_: &StoreName, published: &Published| published.collects_attributions;
+    let collect = |store| Collector::new(node.clone(), store).run();
+    for_each_store(&node, "a collector of attributions", is_wanted, collect).await;
 }
 
 struct Collector {

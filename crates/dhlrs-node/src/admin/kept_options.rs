@@ -57,6 +57,10 @@ impl KeptOptions {
         Ok(())
     }
 
+    pub(super) fn forget(&mut self, store: &StoreName) {
+        self.in_force.remove(store);
+    }
+
     pub(super) async fn share_principals(&self, name: &StoreName) -> Result<(), NodeError> {
         let store = name.to_string();
         self.save(vec![Part::Principals { store }]).await

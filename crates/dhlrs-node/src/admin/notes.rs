@@ -3,23 +3,23 @@
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{AccessEdit, KeyLine, Right};
 
+use super::grants::Grants;
 use super::rights::Rights;
-use super::stores::RunningStores;
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
 /// Returns the notes for an edit that is already applied to the rights. Each note is a message and a remedy.
 pub(super) async fn of_edit(
-    stores: &RunningStores,
+    node: &NodeHandle,
     rights: &Rights,
     caller: PublicKey,
     edit: &AccessEdit,
 ) -> Result<Vec<(String, String)>, Error> {
     let text = rights.text();
-    let (shared, mut notes) = (&stores.node.shared, Vec::new());
+    let (shared, mut notes) = (&node.shared, Vec::new());
     let mut note = |message: String, remedy: &str| notes.push((message, remedy.to_owned()));
     if let AccessEdit::Add { holder, permits } = edit {
-        for store in stores.node.lacking_stores(permits) {
+        for store in node.lacking_stores(permits) {
             note(
                 format!("{} has no store {store}", shared.node),
                 "check the name; an invited node gets its replica within a minute of `dhlrs store add`",
@@ -42,14 +42,14 @@ pub(super) async fn of_edit(
         }
         for key in text.keys(holder) {
             let lines = Vec::from_iter(text.of_key(key).cloned());
-            if let Some(store) = stores.revoked_in(key, &lines).await? {
+            if let Some(store) = Grants::everywhere(node).revoked_in(key, &lines).await? {
                 note(
                     format!("the key is revoked permanently in {store}"),
                     "to let its node write again, run `dhlrs invite NAME`, then start that node with `--join` and \
                      the same data directory",
                 );
             }
-            for store in stores.grants_below(key, &lines).await? {
+            for store in Grants::everywhere(node).grants_below(key, &lines).await? {
                 if permits
                     .iter()
                     .any(|permit| permit.writes() && permit.enters(store.as_str()))

@@ -1,101 +1,34 @@
-//! Adds stores to a running node, and keeps the grants of a key in line with its rights in the access file.
+//! Adds stores to a running node, and removes them.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
 
-use dhlrs_bag::Label;
-use dhlrs_feed::{Capability, EventId, Operations};
 use dhlrs_identity::PublicKey;
-use dhlrs_path::{Path, Step, StoreAddress, StoreName};
-use dhlrs_store::{Authority, Store};
-use dhlrs_wire::access::{
-    AccessChange, JoinedStore, KeyLine, Permit, Right, Welcome, writable_paths,
-};
-use dhlrs_wire::{ControlRequest, Refusal, RefusalKind};
-use futures_util::future::join_all;
+use dhlrs_path::StoreName;
+use dhlrs_store::Authority;
+use dhlrs_wire::{Refusal, RefusalKind};
 use tokio::sync::oneshot;
 
 use crate::api::node_handle::NodeHandle;
-use crate::api::store_handle::StoreHandle;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
+use crate::disk::DataDirectory;
+use crate::disk::ledger::Ledger;
 use crate::error::{Error, NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
-
-/// How long a key keeps its removed rights at this node while its grants are being ended.
-const GRANT_END_TIME_MAX: Duration = Duration::from_secs(2);
+use crate::setup::merging::save;
+use crate::supervisor::joined;
 
 #[derive(Clone)]
 pub(crate) struct RunningStores {
     pub(crate) node: NodeHandle,
     pub(crate) defaults: StoreDefaults,
-}
-
-/// A replicated store, and the status of one key in it.
-struct Replica {
-    name: StoreName,
-    root: Option<PublicKey>,
-    /// The topmost paths that the access file lets the key write.
-    writable: Vec<Path<'static>>,
-    was_granted: bool,
-    /// Whether the key's grant covers nothing outside of `writable`.
-    is_granted_within: bool,
-    /// The key's present grant, as [`Store::grant_of`] returns it.
-    grant: Option<Capability>,
-    is_revoked: bool,
-    /// The newest control record. Set when a fork is the only thing that prevents this node from continuing the control
-    /// log.
-    stopped_at: Option<(u64, EventId)>,
-}
-
-impl Replica {
-    fn new(store: &Store, key: PublicKey, permits: &[Permit]) -> Self {
-        let name = store.address().store().clone();
-        let writable = writable_paths(permits, &name);
-        let newest = store
-            .control_log()
-            .and_then(|log| log.grants_of(&key).next_back());
-        Self {
-            name,
-            root: store.control_log().map(|log| *log.root()),
-            was_granted: newest.is_some(),
-            is_granted_within: store.is_granted_within(&key, &writable),
-            writable,
-            grant: store.grant_of(&key),
-            is_revoked: store.is_revoked(&key),
-            stopped_at: store
-                .control_log()
-                .filter(|log| log.is_stopped_by_fork())
-                .map(|log| log.head()),
-        }
-    }
-
-    fn has_empty_grant(&self) -> bool {
-        self.grant.as_ref().is_some_and(Capability::is_empty)
-    }
-
-    /// Returns the part of the key's grant that lies within `writable`. A grant has only one path, so the part is empty if
-    /// it would need several. `None`: the grant needs no change.
-    fn narrowed_grant(&self) -> Option<Capability> {
-        let grant = self
-            .grant
-            .as_ref()
-            .filter(|grant| !grant.is_empty() && !self.is_granted_within)?;
-        let prefix = prefix_of(grant)?;
-        let inside = Vec::from_iter(
-            self.writable
-                .iter()
-                .filter(|path| path.starts_with(&prefix)),
-        );
-        let narrowed = match inside[..] {
-            [path] => capability_for(path, grant.clone()),
-            _ => None,
-        };
-        narrowed.or_else(|| {
-            Some(Capability {
-                operations: Operations::NONE,
-                ..grant.clone()
-            })
-        })
-    }
+    /// The stores that the options of this start name.
+    pub(crate) configured: Arc<BTreeSet<StoreName>>,
+    /// `None`: the node has no data directory.
+    pub(crate) data: Option<Weak<dyn DataDirectory>>,
+    /// The directory with the saved set-up. `None`: it is not saved.
+    pub(crate) dir: Option<PathBuf>,
 }
 
 impl RunningStores {
@@ -136,6 +69,9 @@ impl RunningStores {
         if root.is_some() && shared.any.is_some() {
             return Err(Refusal::new(RefusalKind::Invalid, "the members of a cluster share one key, so a member cannot hold a store with a root key").into());
         }
+        if self.add_by_template(name).await? {
+            return Ok(true);
+        }
         let kind = match options.kind.authority() {
             Some(Authority::Replicated) => "replicated",
             _ => "owned",
@@ -154,7 +90,7 @@ impl RunningStores {
         if let Some(opening) = answer.await.map_err(|_| Error::closed())?.map_err(failed)? {
             opening.wait().await.map_err(failed)?;
             // Write a checkpoint, because the next start reads the store's kind from disk.
-            self.handle(name).checkpoint().await?;
+            self.node.local(name).checkpoint().await?;
         }
         let wanted = name.clone();
         let found = shared.with_engine(move |engine| {
@@ -187,263 +123,105 @@ impl RunningStores {
         .into())
     }
 
-    /// Grants a key write access to the store, or to the single path that its access lines allow. An existing grant is
-    /// left unchanged, even if it is restricted or revoked, unless it is empty.
-    pub(super) async fn welcome(
-        &self,
-        key: PublicKey,
-        lines: &[KeyLine],
-    ) -> Result<Welcome, Error> {
-        let mut welcome = Welcome {
-            name: lines.iter().find_map(|line| line.name.clone()),
-            stores: Vec::new(),
-            lacks_grant: false,
+    /// Allows the name of a template's store again after its removal, and creates the store. Returns `false` if the name is
+    /// not that of a missing store of a template.
+    async fn add_by_template(&self, name: &StoreName) -> Result<bool, Error> {
+        let ledger = self.node.shared.templates.ledger().clone();
+        if ledger.removing.contains(name) {
+            self.remove(name).await?;
+        }
+        let Some(prefix) = ledger
+            .prefix_of(name)
+            .filter(|_| !self.node.has_store(name))
+        else {
+            return Ok(false);
         };
-        for replica in self.replicas(key, lines).await? {
-            let Some(right) = right_to(lines, &replica.name) else {
-                continue;
-            };
-            let is_empty = replica.has_empty_grant();
-            let mut is_writable = right >= Right::Write || replica.is_granted_within && !is_empty;
-            let limits = Capability {
-                operations: Operations::ALL,
-                ..replica.grant.unwrap_or_default()
-            };
-            if let (Some(_), [path]) = (replica.root, &replica.writable[..])
-                && (!replica.was_granted || is_empty)
-                && let Some(capability) = capability_for(path, limits)
-            {
-                // Only the node with the root key can grant.
-                let granted = self.handle(&replica.name).grant(key, capability).await;
-                is_writable |= granted.is_ok();
-                welcome.lacks_grant |=
-                    granted.is_err_and(|error| error.is_outage() || replica.stopped_at.is_some());
-            }
-            welcome.stores.push(JoinedStore {
-                name: replica.name,
-                root: replica.root,
-                is_writable,
-            });
+        // The store would go to the user whose claim is the rest of the name.
+        if !ledger.is_removed(name) {
+            let message = format!(
+                "the name {name} belongs to the template {prefix}, which creates the store at its first use: write to it, or choose another name"
+            );
+            return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
-        Ok(welcome)
+        self.change_ledger(|ledger| _ = ledger.removed.remove(name))
+            .await?;
+        self.node.use_store(name).await.map(|_| true)
     }
 
-    /// Lets the stores with this node's root key evict a key after a long absence.
-    pub(super) async fn note_browser(&self, author: PublicKey) -> Result<(), Error> {
-        for replica in self.replicas(author, &[]).await? {
-            if replica.was_granted {
-                // Only the root-key node accepts this.
-                let _ = self
-                    .handle(&replica.name)
-                    .decide(ControlRequest::Browser { author })
-                    .await;
-            }
+    /// Deletes a store with its files and its saved options. Returns `false` if it was removed before.
+    pub(super) async fn remove(&self, name: &StoreName) -> Result<bool, Error> {
+        let shared = &self.node.shared;
+        let ledger = shared.templates.ledger().clone();
+        if ledger.removed.contains(name) {
+            return Ok(false);
         }
-        Ok(())
-    }
-
-    pub(super) async fn has_grant(&self, key: PublicKey) -> Result<bool, Error> {
-        let replicas = self.replicas(key, &[]).await?;
-        Ok(replicas.iter().any(|replica| replica.grant.is_some()))
-    }
-
-    /// Ends the feeds of a key that its replica no longer uses, so that compaction does not wait
-    /// for them. The old replica still has the secret, so any new feed of the key gets no rights.
-    /// Revoking the key instead would turn all writes of the old replica into drafts.
-    pub(super) async fn retire(&self, key: PublicKey) -> Result<(), Error> {
-        let nothing = Capability {
-            operations: Operations::NONE,
-            ..Capability::default()
-        };
-        for replica in self.replicas(key, &[]).await? {
-            if !replica.was_granted || replica.is_revoked {
-                continue;
-            }
-            self.pass_fork(&replica).await;
-            let store = self.handle(&replica.name);
-            let retiring = async {
-                store.evict(key).await?;
-                store.grant(key, nothing.clone()).await
-            };
-            // Only the root-key node can write control records. It refuses temporarily while it
-            // awaits `control adopt`.
-            if let Err(error) = retiring.await
-                && error.is_outage()
-            {
-                return Err(error);
-            }
+        if !ledger.removing.contains(name) {
+            self.check_removal(name).await?;
+            self.change_ledger(|ledger| _ = ledger.removing.insert(name.clone()))
+                .await?;
         }
-        Ok(())
-    }
-
-    /// Continues the forked control logs of the stores that an invitation may write.
-    pub(super) async fn pass_forks(&self, key: PublicKey, lines: &[KeyLine]) -> Result<(), Error> {
-        for replica in self.replicas(key, lines).await? {
-            if !replica.writable.is_empty() {
-                self.pass_fork(&replica).await;
-            }
-        }
-        Ok(())
-    }
-
-    /// By inviting a replica to this node, an admin chooses this node's branch of a forked control log.
-    async fn pass_fork(&self, replica: &Replica) {
-        if let Some((number, id)) = replica.stopped_at
-            && self
-                .handle(&replica.name)
-                .adopt_control(number, id)
-                .await
-                .is_ok()
-        {
-            tracing::warn!(store = %replica.name, "the control log had forked, and now continues from this node's records");
-        }
-    }
-
-    /// Revokes the grants of a key without lines, or narrows them to its lines, in the stores that `is_meant` selects.
-    /// Adds the outcomes to `change`.
-    ///
-    /// Call it before the engine gets the new rights and closes the key's link, so that a linked replica learns of it.
-    pub(super) async fn trim_grants(
-        &self,
-        key: PublicKey,
-        lines: &[KeyLine],
-        is_meant: impl Fn(&StoreName) -> bool,
-        change: &mut AccessChange,
-    ) -> Result<(), Error> {
-        let mut replicas = self.replicas(key, lines).await?;
-        // A replaced key keeps its empty grant: see `retire`.
-        replicas.retain(|replica| {
-            is_meant(&replica.name)
-                && replica.was_granted
-                && !replica.is_revoked
-                && (change.has_changed || !replica.has_empty_grant())
-        });
-        let requests = replicas.iter().filter_map(|replica| {
-            let store = self.handle(&replica.name);
-            let (request, outcome) = if lines.is_empty() {
-                (
-                    store.revoke(key),
-                    (
-                        "is revoked permanently",
-                        "only a new key can get another grant",
-                    ),
-                )
-            } else {
-                let request = store.grant(key, replica.narrowed_grant()?);
-                (
-                    request,
-                    ("is narrowed", "`dhlrs control show` lists the grants"),
-                )
-            };
-            Some(async move {
-                (
-                    &replica.name,
-                    request.timeout(GRANT_END_TIME_MAX).await,
-                    outcome,
-                )
-            })
-        });
-        for (store, result, (outcome, hint)) in join_all(Vec::from_iter(requests)).await {
-            let subject = format!("the grant of the key in {store}");
-            change.has_changed |= result.is_ok();
-            change.notes.push(match result {
-                Ok(()) => (format!("{subject} {outcome}"), hint.to_owned()),
-                Err(error) => {
-                    tracing::warn!("the grant of {key} in {store} outlives its rights: {error}");
-                    change.grants.push((store.to_string(), key));
-                    (format!("{subject} remains"), error.message().to_owned())
-                }
-            });
-        }
-        Ok(())
-    }
-
-    /// Returns a store that these lines let the key write, but in which the root key has revoked the key.
-    pub(super) async fn revoked_in(
-        &self,
-        key: PublicKey,
-        lines: &[KeyLine],
-    ) -> Result<Option<StoreName>, Error> {
-        let mut replicas = self.replicas(key, lines).await?.into_iter();
-        Ok(replicas
-            .find(|replica| replica.is_revoked && !replica.writable.is_empty())
-            .map(|replica| replica.name))
-    }
-
-    /// Returns the stores in which a key's grant covers less than the access file lets the key write.
-    pub(super) async fn grants_below(
-        &self,
-        key: PublicKey,
-        lines: &[KeyLine],
-    ) -> Result<Vec<StoreName>, Error> {
-        let replicas = self.replicas(key, lines).await?.into_iter();
-        let narrow = replicas.filter(|replica| {
-            let is_outside = |prefix| {
-                replica
-                    .writable
-                    .iter()
-                    .any(|path| !path.starts_with(&prefix))
-            };
-            replica.has_empty_grant()
-                || replica
-                    .grant
-                    .as_ref()
-                    .and_then(prefix_of)
-                    .is_some_and(is_outside)
-        });
-        Ok(narrow.map(|replica| replica.name).collect())
-    }
-
-    async fn replicas(&self, key: PublicKey, lines: &[KeyLine]) -> Result<Vec<Replica>, Error> {
-        let permits = Vec::from_iter(lines.iter().map(|line| line.permit.clone()));
-        self.node
-            .shared
-            .with_engine(move |engine| {
-                let replicated = engine
-                    .stores()
-                    .filter(|store| store.authority() == Authority::Replicated);
-                replicated
-                    .map(|store| Replica::new(store, key, &permits))
-                    .collect()
-            })
+        let (sender, closing) = oneshot::channel();
+        let command = Command::CloseStore(name.clone(), sender);
+        shared
+            .commands
+            .send(command)
             .await
+            .map_err(|_| Error::closed())?;
+        closing.await.map_err(|_| Error::closed())?.await;
+        let store = name.clone();
+        self.on_disk(move |data| Ok(data.remove_store(&store)?))
+            .await?;
+        let store = name.clone();
+        let saving = save(self.dir.clone(), move |setup| setup.forget_store(&store));
+        saving
+            .await
+            .map_err(|error| Refusal::new(RefusalKind::Unavailable, error))?;
+        self.change_ledger(|ledger| ledger.end_removal(name))
+            .await?;
+        tracing::info!(target: "dhlrs::access", "the store {name} was removed");
+        Ok(true)
     }
 
-    pub(super) fn handle(&self, name: &StoreName) -> StoreHandle {
-        self.node
-            .handle(&StoreAddress::new(self.node.name().clone(), name.clone()))
+    async fn check_removal(&self, name: &StoreName) -> Result<(), Error> {
+        let (shared, store) = (&self.node.shared, name.clone());
+        let found = shared.with_engine(move |engine| {
+            Some((engine.store(&store)?.has_rules(), engine.reader_of(&store)))
+        });
+        let why = match found.await?.ok_or_else(|| shared.no_store(name))? {
+            _ if self.configured.contains(name) => {
+                "the options of the node name it: restart the node without them first".to_owned()
+            }
+            (_, Some(reader)) => format!("the rules of {reader} read it"),
+            (true, _) => {
+                "it is a rule store: stop the node, and delete the store's directory".to_owned()
+            }
+            (false, None) => return Ok(()),
+        };
+        let message = format!("cannot remove the store {name}, because {why}");
+        Err(Refusal::new(RefusalKind::Invalid, message).into())
     }
-}
 
-fn prefix_of(grant: &Capability) -> Option<Path<'static>> {
-    Path::from_labels(grant.prefix.iter().map(Label::as_str)).ok()
-}
+    /// A change takes effect once it is saved.
+    async fn change_ledger(&self, change: impl FnOnce(&mut Ledger)) -> Result<(), Error> {
+        let templates = &self.node.shared.templates;
+        let mut ledger = templates.ledger().clone();
+        change(&mut ledger);
+        let saved = ledger.clone();
+        self.on_disk(move |data| saved.save(data)).await?;
+        *templates.ledger() = ledger;
+        Ok(())
+    }
 
-/// Returns the grant for a path, with the other restrictions of `limits`. `None`: a grant cannot express the path.
-fn capability_for(path: &Path<'_>, limits: Capability) -> Option<Capability> {
-    let labels = path.steps().map(|step| match step {
-        Step::Label(label) => Label::new(&label).ok(),
-        _ => None,
-    });
-    // `emit` has no path, so it needs a grant for the whole store.
-    let operations = Operations::NAMED
-        .into_iter()
-        .map(|(_, operation)| operation)
-        .filter(|operation| limits.operations.has(*operation))
-        .filter(|operation| path.is_root() || *operation != Operations::OTHER);
-    Some(Capability {
-        prefix: labels.collect::<Option<_>>()?,
-        operations: operations.fold(Operations::NONE, Operations::and),
-        ..limits
-    })
-}
-
-/// Returns the highest right that the lines give for the whole store.
-fn right_to(lines: &[KeyLine], store: &StoreName) -> Option<Right> {
-    lines
-        .iter()
-        .map(|line| &line.permit)
-        .filter(|permit| permit.covers(store, &Path::ROOT))
-        .map(|permit| permit.right)
-        .max()
+    async fn on_disk(
+        &self,
+        work: impl FnOnce(&dyn DataDirectory) -> Result<(), NodeError> + Send + 'static,
+    ) -> Result<(), Error> {
+        let Some(data) = &self.data else {
+            return Ok(());
+        };
+        let data = data.upgrade().ok_or_else(Error::closed)?;
+        let done = joined(tokio::task::spawn_blocking(move || work(&*data)).await);
+        let done = done.ok_or_else(Error::closed)?;
+        Ok(done.map_err(|error| Refusal::new(RefusalKind::Unavailable, error))?)
+    }
 }

@@ -10,8 +10,7 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_transport::Channel;
 use dhlrs_wire::access::{AdminReply, AdminRequest, KeyRights, Permit};
 use dhlrs_wire::{
-    FeedsStatus, KnownName, LineReport, NAMES_MAX, Refusal, RefusalKind, Reply, Request, Status,
-    TopicStatus,
+    FeedsStatus, KnownName, LineReport, NAMES_MAX, Reply, Request, Status, TopicStatus,
 };
 use futures_util::future::join_all;
 
@@ -85,15 +84,8 @@ impl NodeHandle {
             }
             None => name.parse()?,
         };
-        if !self.shared.published.contains_key(&name) {
-            let known = self.shared.published.names();
-            let known = if known.is_empty() {
-                "none".to_owned()
-            } else {
-                known.join(", ")
-            };
-            let message = format!("{} has no store {name}: it has {known}", self.shared.node);
-            return Err(Refusal::new(RefusalKind::NoStore, message).into());
+        if !self.may_have_store(&name) {
+            return Err(self.shared.no_store(&name));
         }
         Ok(self.handle(&StoreAddress::new(self.shared.node.clone(), name)))
     }
@@ -276,7 +268,7 @@ impl NodeHandle {
         let stores = local
             .flat_map(|permit| &permit.places)
             .filter_map(|place| place.store.name());
-        stores.filter(|store| !self.has_store(store)).collect()
+        stores.filter(|store| !self.may_have_store(store)).collect()
     }
 
     /// The longest time during the last minute for which the node could not answer any request.

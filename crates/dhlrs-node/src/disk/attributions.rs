@@ -63,6 +63,10 @@ impl<V: Vfs> Recorder<V> {
         }
     }
 
+    pub(super) fn close_file(&mut self) {
+        self.writer.close_file();
+    }
+
     pub(super) fn record(
         &mut self,
         store: &StoreName,

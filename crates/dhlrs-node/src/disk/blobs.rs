@@ -27,6 +27,10 @@ const MEMORY_BYTES_MAX: u64 = 256 << 20;
 /// Queue capacity in addition to [`BLOB_JOBS_MAX`], for jobs that prune blobs or save names.
 const OTHER_JOBS_MAX: usize = 16;
 
+/// The number of stores whose blobs stay open while they are idle. An interrupted upload keeps its file open.
+const IDLE_STORES_MAX: usize = 32;
+const IDLE_TIME: std::time::Duration = std::time::Duration::from_secs(60);
+
 /// The driver's handle to the blob thread. When the handle is dropped, the thread exits on its own.
 #[derive(Debug)]
 pub(crate) struct BlobDisk {
@@ -48,6 +52,8 @@ pub(crate) enum BlobJob {
         named: BTreeSet<BlobHash>,
         dry_run: bool,
     },
+    /// Closes the blobs of a store, and then drops the sender.
+    Close(StoreName, oneshot::Sender<()>),
     SaveNames(Vec<KnownName>),
     SaveRoster(Vec<dhlrs_wire::KnownReplica>),
 }
@@ -194,6 +200,17 @@ impl BlobDisk {
             .send_modify(|places| _ = places.insert(store, place));
     }
 
+    /// Returns a future that ends when the earlier jobs of a store are done, and its files are closed.
+    pub(crate) fn remove(&self, store: StoreName) -> impl Future<Output = ()> + use<> {
+        let jobs = self.jobs.clone();
+        async move {
+            let (is_closed, closed) = oneshot::channel();
+            if jobs.send(BlobJob::Close(store, is_closed)).await.is_ok() {
+                let _ = closed.await;
+            }
+        }
+    }
+
     /// Queues a job. Returns `false` if the thread has ended or its queue is full.
     pub(crate) fn take(&self, job: BlobJob) -> bool {
         self.jobs.try_send(job).is_ok()
@@ -211,8 +228,14 @@ impl BlobDisk {
 struct Worker {
     data: Option<Arc<dyn DataDirectory>>,
     places: watch::Receiver<BTreeMap<StoreName, BlobPlace>>,
-    open: BTreeMap<StoreName, Box<dyn BlobStore>>,
+    open: BTreeMap<StoreName, OpenBlobs>,
     started: Instant,
+}
+
+struct OpenBlobs {
+    blobs: Box<dyn BlobStore>,
+    /// The time of the last job. `None`: the blobs are in memory, and must stay open.
+    used: Option<Instant>,
 }
 
 impl Worker {
@@ -237,6 +260,10 @@ impl Worker {
                 let pruned = blobs.and_then(|blobs| blobs.prune(&named, dry_run));
                 let result = pruned.map_err(|error| refusal(&store, &error));
                 Some(Input::PrunedBlobs { job, result })
+            }
+            BlobJob::Close(store, _is_closed) => {
+                self.open.remove(&store);
+                None
             }
             BlobJob::SaveRoster(rows) => {
                 roster::save(self.data.as_deref()?, &rows);
@@ -269,8 +296,17 @@ impl Worker {
 
     /// Returns the blobs of a store, opened on first use.
     fn store(&mut self, name: &StoreName) -> Result<&mut Box<dyn BlobStore>, StorageError> {
+        let now = Instant::now();
+        if self.open.len() >= IDLE_STORES_MAX && !self.open.contains_key(name) {
+            self.open
+                .retain(|_, open| open.used.is_none_or(|used| now - used < IDLE_TIME));
+        }
         let entry = match self.open.entry(name.clone()) {
-            Entry::Occupied(open) => return Ok(open.into_mut()),
+            Entry::Occupied(open) => {
+                let open = open.into_mut();
+                open.used = open.used.and(Some(now));
+                return Ok(&mut open.blobs);
+            }
             Entry::Vacant(entry) => entry,
         };
         // The engine only asks for stores that exist.
@@ -285,7 +321,8 @@ impl Worker {
             Some(data) => data.open_blobs(name, limits)?,
             None => Box::new(Blobs::open(MemoryVfs::new(), "blobs", limits)?),
         };
-        Ok(entry.insert(blobs))
+        let used = is_durable.then_some(now);
+        Ok(&mut entry.insert(OpenBlobs { blobs, used }).blobs)
     }
 }
 

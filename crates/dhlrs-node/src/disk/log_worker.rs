@@ -32,6 +32,7 @@ pub(super) struct Worker {
     pub(super) to_jobs: mpsc::WeakSender<Job>,
     pub(super) inputs: mpsc::Sender<Input>,
     pub(super) skips_replay: bool,
+    pub(super) keeps_files_open: bool,
     /// Set if the store may be a replica, which can recover the lost part of a damaged log from its peers.
     pub(super) replica: Option<(StoreId, Replication)>,
     /// The value that [`Disk::recoveries`] will have once the driver has processed this thread's messages.

@@ -53,7 +53,7 @@ impl<V: Vfs> Parked for OpenLog<V> {
 
     fn work(mut self: Box<Self>) {
         if self.execute_all().is_ok() {
-            return self.berth.clone().park(self);
+            return self.park();
         }
         // No thread may wait for room in a queue that is no longer read.
         self.worker.jobs.close();
@@ -79,7 +79,7 @@ impl<V: Vfs> OpenLog<V> {
         }
         let (log, failure) = worker.start(&dir, id)?;
         let store = worker.store.as_str();
-        berth.park(Box::new(Self {
+        let open = Box::new(Self {
             recorder: Recorder::new(dir.attributions(store)?, dir.kept_history(store)?),
             worker,
             berth: berth.clone(),
@@ -91,8 +91,17 @@ impl<V: Vfs> OpenLog<V> {
             check: None,
             _dir: dir,
             _has_ended: has_ended,
-        }));
+        });
+        open.park();
         Ok(())
+    }
+
+    fn park(mut self: Box<Self>) {
+        if !self.worker.keeps_files_open {
+            self.log.close_file();
+            self.recorder.close_file();
+        }
+        self.berth.clone().park(self);
     }
 
     fn execute_all(&mut self) -> Result<(), DriverGone> {

@@ -12,6 +12,7 @@ use dhlrs_storage::StorageError;
 use dhlrs_transport::{Channel, TransportError};
 use dhlrs_wire::access::AdminRequest;
 use dhlrs_wire::{Answer, Delivery, Refusal};
+use futures_util::future::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::config::store_options::StoreOptions;
@@ -38,6 +39,8 @@ pub(crate) enum Command {
         Box<StoreOptions>,
         oneshot::Sender<Result<Option<OpeningStore>, NodeError>>,
     ),
+    /// Drops a store. The answer is a future that ends when the store's files are closed.
+    CloseStore(StoreName, oneshot::Sender<BoxFuture<'static, ()>>),
     /// Turns on the exchange of principals in a replica.
     SharePrincipals(StoreName),
     /// A channel was opened. For an outgoing connection, `dial` is notified of how the connection ends.
@@ -130,6 +133,7 @@ impl std::fmt::Debug for Command {
             Self::With(_) => "With",
             Self::Inputs(_) => "Inputs",
             Self::AddStore(..) => "AddStore",
+            Self::CloseStore(..) => "CloseStore",
             Self::SharePrincipals(_) => "SharePrincipals",
             Self::Opened { .. } | Self::Upgraded(_) => "Opened",
             Self::Frames { .. } => "Frames",

@@ -11,7 +11,7 @@ use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Bindings;
-use dhlrs_wire::{Answer, ProblemKind, Refusal, Reply, Request, Revision};
+use dhlrs_wire::{Answer, ProblemKind, Refusal, RefusalKind, Reply, Request, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -22,6 +22,7 @@ use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::note_log::NoteLog;
 use crate::mailbox::principals::Principals;
 use crate::mailbox::signals::Signals;
+use crate::mailbox::templates::Templates;
 use crate::mailbox::turn_times::TurnTimes;
 use crate::mailbox::turns::Turns;
 use crate::mailbox::update_queues::UpdateQueues;
@@ -43,7 +44,7 @@ pub(crate) struct Published {
     pub(crate) own_files_version: u64,
 }
 
-/// The published tree of each store. The driver adds stores.
+/// The published tree of each store. The driver adds and removes stores.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Readers(watch::Sender<BTreeMap<StoreName, watch::Receiver<Published>>>);
 
@@ -53,7 +54,11 @@ impl Readers {
             .send_modify(|readers| _ = readers.insert(store, reader));
     }
 
-    /// Returns a receiver that wakes when a store is added, begins to collect attributions, or attaches a file.
+    pub(crate) fn remove(&self, store: &StoreName) {
+        self.0.send_modify(|readers| _ = readers.remove(store));
+    }
+
+    /// Returns a receiver that wakes when a store is added or removed, begins to collect attributions, or attaches a file.
     pub(crate) fn subscribe(
         &self,
     ) -> watch::Receiver<BTreeMap<StoreName, watch::Receiver<Published>>> {
@@ -72,8 +77,8 @@ impl Readers {
         self.0.borrow().get(store).cloned()
     }
 
-    pub(crate) fn names(&self) -> Vec<String> {
-        self.0.borrow().keys().map(StoreName::to_string).collect()
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.borrow().is_empty()
     }
 }
 
@@ -94,6 +99,7 @@ pub(crate) struct Shared {
     pub(crate) turn_times: Arc<TurnTimes>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) published: Readers,
+    pub(crate) templates: Arc<Templates>,
     /// `None`: the node has no data directory on a disk.
     pub(crate) disk_usage: Option<Arc<DiskUsage>>,
     pub(crate) turns: Turns,
@@ -123,6 +129,34 @@ impl Shared {
     pub(crate) fn failure(&self) -> Option<Error> {
         let message = self.supervisor.failure()?;
         Some(Error::new(ErrorKind::Closed, message))
+    }
+
+    /// Returns the refusal of a missing store. In its list of stores, a template stands for its own.
+    pub(crate) fn no_store(&self, name: &StoreName) -> Error {
+        let given = &self.templates.given;
+        let is_listed = |own: &&StoreName| {
+            !given
+                .iter()
+                .any(|template| template.prefix.matches(own.as_str()))
+        };
+        let mut known = Vec::from_iter(
+            self.published
+                .0
+                .borrow()
+                .keys()
+                .filter(is_listed)
+                .map(ToString::to_string),
+        );
+        known.extend(given.iter().map(|template| template.prefix.to_string()));
+        if known.is_empty() {
+            known.push("none".to_owned());
+        }
+        let message = format!(
+            "{} has no store {name}: it has {}",
+            self.node,
+            known.join(", ")
+        );
+        Refusal::new(RefusalKind::NoStore, message).into()
     }
 
     pub(crate) fn next_call(&self) -> CallId {

@@ -19,6 +19,7 @@ use crate::api::node_handle::NodeHandle;
 use crate::config::identity::Identity;
 use crate::config::memory::MemoryLimit;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
+use crate::config::template::StoreTemplate;
 use crate::disk::spool::vfs_for_logs;
 use crate::disk::{Disks, VfsDisks};
 use crate::error::{Error, NodeError};
@@ -62,6 +63,7 @@ pub struct NodeBuilder {
     pub(crate) links_max: Option<usize>,
     pub(crate) memory_limit: Option<MemoryLimit>,
     pub(crate) stores: Vec<StoreOptions>,
+    pub(crate) templates: Vec<StoreTemplate>,
     pub(crate) root_key: Option<Identity>,
     pub(crate) admins: Vec<PublicKey>,
     pub(crate) evict_after_ms: Option<u64>,
@@ -108,6 +110,7 @@ impl NodeBuilder {
             links_max: None,
             memory_limit: None,
             stores: Vec::new(),
+            templates: Vec::new(),
             root_key: None,
             admins: Vec::new(),
             evict_after_ms: None,
@@ -342,6 +345,12 @@ impl NodeBuilder {
     /// Adds a store.
     pub fn store(mut self, options: StoreOptions) -> Self {
         self.stores.push(options);
+        self
+    }
+
+    /// Adds a template, which creates stores at their first use.
+    pub fn template(mut self, template: StoreTemplate) -> Self {
+        self.templates.push(template);
         self
     }
 

@@ -8,7 +8,7 @@ use dhlrs_transport::{Registry, TransportUrl};
 
 use crate::config::outlets::is_mqtt;
 use crate::config::store_kind::StoreKind;
-use crate::config::store_options::{StoreDefaults, StoreOptions};
+use crate::config::store_options::StoreOptions;
 use crate::disk::DataDirectory;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::net::transports::{message_broker, url};
@@ -358,7 +358,7 @@ fn at_message_broker(
 pub(super) fn stores(
     asked: Vec<StoreOptions>,
     data: Option<&dyn DataDirectory>,
-    defaults: &StoreDefaults,
+    options_of_found: impl Fn(&str) -> StoreOptions,
 ) -> Result<Vec<StoreOptions>, NodeError> {
     let mut names = BTreeSet::new();
     let mut stores = Vec::new();
@@ -390,6 +390,6 @@ pub(super) fn stores(
         stores.push(options);
     }
     let others = found.into_iter().filter(|name| !names.contains(name));
-    stores.extend(others.map(|name| defaults(StoreOptions::found(&name))));
+    stores.extend(others.map(|name| options_of_found(&name)));
     Ok(stores)
 }

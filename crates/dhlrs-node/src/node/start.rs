@@ -26,6 +26,7 @@ use crate::admin::kept_options::KeptOptions;
 use crate::admin::memory::follow_system_memory;
 use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::rights::Rights;
+use crate::admin::store_tasks::serve_templates;
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
 use crate::api::attachments::fetcher::Fetcher;
@@ -128,6 +129,9 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     )?;
     let kept = KeptOptions::new(setup.dir.clone(), &plan.stores);
 
+    engine.set_templates(plan.templates.ledger().prefixes.iter().cloned().collect());
+    let weak_data = data.as_ref().map(Arc::downgrade);
+
     let parts = DriverParts {
         engine,
         key: identity.key(),
@@ -166,6 +170,9 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             shared: ends.shared.clone(),
         },
         defaults: builder.store_defaults.clone(),
+        configured: Arc::new(plan.configured),
+        data: weak_data,
+        dir: real_dir(&builder).map(FilePath::to_owned),
     };
     if let Some(Rights::Cluster(member)) = &mut access
         && let Some(upkeep) = member.start(&stores.node)
@@ -211,6 +218,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             Fetcher::new(stores.node.clone(), store).run(),
         );
     }
+    outside.task(
+        "the upkeep of templates",
+        serve_templates(stores.node.clone()),
+    );
     let offers = Offers::new(stores.node.clone());
     if !builder.client {
         outside.task("the offers of attachments", offers.clone().run());
@@ -393,6 +404,7 @@ fn wire_driver(
         inputs: to_driver.downgrade(),
         skips_replay: builder.skips_replay,
         readers: Readers::default(),
+        templates: plan.templates.clone(),
         inviter: parts.inviter,
     };
     let supervisor = parts
@@ -402,8 +414,9 @@ fn wire_driver(
         .unwrap_or_default();
     // From here on, only the log and blob threads hold a sender, so the channel closes when they
     // have ended.
-    let blobs = BlobDisk::start(parts.data, !plan.stores.is_empty(), to_driver, &supervisor)
-        .map_err(|error| {
+    let has_stores = !plan.stores.is_empty() || !plan.templates.given.is_empty();
+    let blobs =
+        BlobDisk::start(parts.data, has_stores, to_driver, &supervisor).map_err(|error| {
             let what = format!("cannot start the thread for blobs: {error}");
             NodeError::caused_by(NodeErrorKind::Storage, what, error)
         })?;
@@ -431,6 +444,7 @@ fn wire_driver(
         turn_times: Arc::new(TurnTimes::new()),
         calls: calls.clone(),
         published: opener.readers.clone(),
+        templates: plan.templates.clone(),
         reloads: watch::Sender::default(),
         releases: watch::Sender::default(),
         acknowledged: ports

@@ -362,6 +362,7 @@ impl Driver {
                 });
                 self.handle(Input::Tick);
             }
+            Command::CloseStore(store, answer) => drop(answer.send(self.close_store(&store))),
             Command::SharePrincipals(store) => self.share_principals(&store),
             Command::Advanced { link } => self.handle(Input::Advanced { link }),
             Command::Sent { link, frames } => {
@@ -425,9 +426,18 @@ impl Driver {
     }
 
     fn worked(&mut self, done: Result<Option<Input>, JoinError>) {
-        if let Some(input) = joined(done).flatten() {
-            self.handle(input);
+        let Some(input) = joined(done).flatten() else {
+            return;
+        };
+        if let Input::StoreCreated {
+            store,
+            result: Err(_),
+        } = &input
+        {
+            // The next use tries again.
+            drop(self.close_store(store));
         }
+        self.handle(input);
     }
 
     fn raised(&mut self, raised: Raised) {
@@ -575,8 +585,13 @@ impl Driver {
         // The writes of the last turn have not been logged yet.
         self.handle(Input::Tick);
         // A short-lived process would otherwise never compact its history.
-        while let Some(done) = self.state.work.join_next().await {
-            self.worked(done);
+        while !self.state.work.is_empty() {
+            tokio::select! {
+                Some(done) = self.state.work.join_next() => self.worked(done),
+                // The work may be the wait for a new store.
+                Some(input) = self.from_disks.recv(), if !self.opening.is_empty() => self.disk_input(input),
+            }
+            self.end_turn();
         }
         self.handle(Input::Close);
         self.handle(Input::ShutDown);

@@ -20,6 +20,7 @@ use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::OpeningStore;
 use crate::mailbox::shared::{Published, Readers};
+use crate::mailbox::templates::Templates;
 use crate::runtime::driver::Driver;
 
 /// Everything that is needed to open a store, apart from its options.
@@ -34,6 +35,7 @@ pub(crate) struct Opener {
     pub(crate) inputs: mpsc::WeakSender<Input>,
     pub(crate) skips_replay: bool,
     pub(crate) readers: Readers,
+    pub(crate) templates: Arc<Templates>,
     /// The key of the node that has invited this one. `None`: this node was not invited.
     pub(crate) inviter: Option<PublicKey>,
 }
@@ -89,6 +91,11 @@ impl Driver {
             .map(|keeper| keeper.signer.public_key());
         replication.root = options.root.or(own_root);
         replication.keeper = opener.keeper.clone();
+        // No admin could attend to the control log of each user.
+        if let (Some(keeper), Some(_)) = (&mut replication.keeper, opener.templates.of(&name)) {
+            keeper.listen_first_ms = 0;
+            keeper.adopts_by_itself = true;
+        }
         replication.retains_all = options.retains_all;
         if let Some(identity) = durable.map(DataDirectory::identity_path) {
             replication.first_key = key_in(&identity.with_file_name(FIRST_KEY))?;

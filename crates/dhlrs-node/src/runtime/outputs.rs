@@ -188,6 +188,7 @@ impl Driver {
                 };
                 self.state.work.spawn_blocking(run);
             }
+            Output::CreateStore(store) => self.create_store(store),
             Output::Member { store, output } => self.strong.send(&store, output),
             Output::Prune { store } => {
                 let own = self.engine.store(&store);

@@ -83,7 +83,7 @@ impl<V: Vfs> Log<V> {
         reader.copy(self.durable_bytes, deferred.end_bytes, |bytes| {
             publisher.append(bytes)
         })?;
-        self.file = publisher.finish()?;
+        self.file = Some(publisher.finish()?);
         self.segments.push(next);
         self.len_bytes = SEGMENT_HEADER_BYTES + deferred.end_bytes - self.durable_bytes;
         self.durable_bytes = self.len_bytes;

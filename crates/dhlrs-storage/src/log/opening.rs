@@ -166,7 +166,7 @@ impl<V: Vfs> Log<V> {
             options,
             segments: vec![segment],
             newest,
-            file,
+            file: Some(file),
             keeps_recent: false,
             len_bytes: SEGMENT_HEADER_BYTES,
             durable_bytes: SEGMENT_HEADER_BYTES,
@@ -223,7 +223,7 @@ impl<V: Vfs> Log<V> {
             options,
             segments,
             newest,
-            file: tail.reader.into_file(),
+            file: Some(tail.reader.into_file()),
             keeps_recent: false,
             len_bytes: tail.end_bytes,
             durable_bytes: tail.end_bytes,
@@ -252,7 +252,8 @@ impl<V: Vfs> Log<V> {
 
     fn go_on_in(&mut self, next: Rewritten<V::File>, old_path: &Path) -> Result<(), StorageError> {
         // The new segment's `first` already supersedes these batches. Truncating only frees space.
-        let mut old = std::mem::replace(&mut self.file, next.file);
+        let mut old = self.take_file()?;
+        self.file = Some(next.file);
         if next.cut == SEGMENT_HEADER_BYTES {
             drop(old);
             remove(&self.vfs, old_path)?;

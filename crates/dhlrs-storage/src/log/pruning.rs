@@ -10,7 +10,7 @@ use crate::history::{HISTORY, RECENT, retire};
 use crate::position::LogPosition;
 use crate::segment::{list, segment_path, sync_dir, times_path};
 use crate::times;
-use crate::vfs::{Vfs, VfsFile as _};
+use crate::vfs::Vfs;
 
 /// A summary of the files that [`Log::prune`] removed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -171,9 +171,7 @@ impl<V: Vfs> Log<V> {
         if !sync_dir(&self.vfs, &self.dir)? {
             // If a directory cannot be synced, sync a file instead: most file systems then persist the directory
             // entries too.
-            self.file
-                .sync()
-                .map_err(|error| self.poison("sync", error))?;
+            self.sync_file()?;
         }
         Ok(())
     }

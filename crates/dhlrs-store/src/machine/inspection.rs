@@ -87,6 +87,13 @@ impl Store {
         self.kind.replica()?.feeds.set().control()
     }
 
+    /// Whether the root-key node knows this key as that of a browser.
+    #[must_use]
+    pub fn is_browser(&self, key: &dhlrs_identity::PublicKey) -> bool {
+        let replica = self.kind.replica();
+        replica.is_some_and(|own| own.facts.browsers.contains(key))
+    }
+
     /// Whether the store's root key has revoked this key, as far as this replica knows.
     #[must_use]
     pub fn is_revoked(&self, key: &dhlrs_identity::PublicKey) -> bool {

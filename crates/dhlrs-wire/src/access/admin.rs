@@ -79,6 +79,11 @@ pub enum AdminRequest {
     /// Ends the caller's feeds, because it deletes its replica and its key.
     Leave,
     Backup(BackupRequest),
+    /// Deletes a store with its files. Answered like `Edit`.
+    RemoveStore {
+        #[serde(with = "text")]
+        name: StoreName,
+    },
 }
 
 /// An edit of the access file. Edits are idempotent.

@@ -405,6 +405,7 @@ fn status() -> Status {
         history_bytes: Some(9),
         links_max: 1_024,
         streams_max: None,
+        unlisted_stores: 0,
         trusted: Vec::new(),
     }
 }

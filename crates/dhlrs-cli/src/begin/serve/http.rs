@@ -47,7 +47,7 @@ impl Server {
             .hint("put the access tokens in a separate file"));
         }
         let mut options = options(args, files);
-        if args.access.is_some() {
+        if args.access.is_some() || args.web.http_jwt.is_some() {
             options = options.links();
         }
         if let Some(folder) = &args.web.http_files {

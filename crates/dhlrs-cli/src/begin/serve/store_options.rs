@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs::StoreOptions;
+use dhlrs::{StoreOptions, StoreTemplate};
 use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
 
@@ -11,6 +11,7 @@ use crate::error::{Failure, FailureKind};
 use crate::output::notes::note;
 use crate::rules::rule_file;
 use crate::values::binding::{MirrorOption, Persistence, RulesOption, StoreKind, StoreOption};
+use crate::values::template::TemplateOption;
 
 const DEFAULT_STORE: &str = "main";
 
@@ -36,6 +37,32 @@ pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOpt
     }
 }
 
+pub(super) fn template(args: &ServeArgs, option: &TemplateOption) -> StoreTemplate {
+    let &TemplateOption {
+        fetches_attachments,
+        shares_principals,
+        ..
+    } = option;
+    let limited = with_limits(args);
+    let mut template =
+        StoreTemplate::new(&option.prefix.to_string()).options(move |mut options| {
+            if fetches_attachments {
+                options = options.fetch_attachments();
+            }
+            if shares_principals {
+                options = options.share_principals();
+            }
+            limited(options)
+        });
+    if let Some(stores) = option.stores_max {
+        template = template.stores_max(stores);
+    }
+    let policies = option.policies.iter();
+    policies.fold(template, |template, (pattern, name)| {
+        template.policy(pattern, name)
+    })
+}
+
 pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
     let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
     for StoreOption {
@@ -44,13 +71,13 @@ pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
         mirror,
         persistence,
         ..
-    } in &args.store
+    } in args.stores()
     {
         let known = *kinds.entry(name.clone()).or_insert(*kind);
         let differs = |other: &StoreOption| {
             other.name == *name && (other.mirror != *mirror || other.persistence != *persistence)
         };
-        if known != *kind || args.store.iter().any(differs) {
+        if known != *kind || args.stores().any(differs) {
             let why = format!("store {name} is given twice, with different options");
             return Err(Failure::new(FailureKind::Usage, why)
                 .hint("specify the store only once with --store"));
@@ -61,7 +88,7 @@ pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
         .cluster
         .as_ref()
         .and_then(|name| name.parse().ok());
-    if kinds.is_empty() && strong.is_none() {
+    if args.store.is_empty() && strong.is_none() {
         let default = DEFAULT_STORE.parse().ok();
         kinds.extend(default.map(|name| (name, StoreKind::Owned)));
     }
@@ -137,7 +164,7 @@ fn mirrored(name: &StoreName, mirror: &MirrorOption) -> StoreOptions {
 }
 
 fn store(args: &ServeArgs, name: &StoreName, kind: StoreKind) -> Result<StoreOptions, Failure> {
-    let mut same = args.store.iter().filter(|store| store.name == *name);
+    let mut same = args.stores().filter(|store| store.name == *name);
     let mirror = same.clone().find_map(|store| store.mirror.as_ref());
     let fetches_attachments = same.clone().any(|store| store.fetches_attachments);
     let shares_principals = same.clone().any(|store| store.shares_principals);
@@ -225,10 +252,7 @@ pub(super) fn with_bindings(
             options = options.starting_now();
         }
     }
-    let replicated = args
-        .store
-        .iter()
-        .filter(|store| store.name.as_str() == name);
+    let replicated = args.stores().filter(|store| store.name.as_str() == name);
     for url in replicated.flat_map(|store| &store.topics) {
         options = options.topic(&url.to_string());
     }

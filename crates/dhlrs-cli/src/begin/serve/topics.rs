@@ -21,7 +21,7 @@ const BROKERS: [(&str, &str, bool); 4] = [
 /// Adds a transport for each broker that the options refer to.
 pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<NodeBuilder, Failure> {
     let topics = || args.publish.iter().chain(&args.consume);
-    let replicated = args.store.iter().flat_map(|store| &store.topics);
+    let replicated = args.stores().flat_map(|store| &store.topics);
     topics()
         .map(|topic| &topic.url)
         .chain(replicated)

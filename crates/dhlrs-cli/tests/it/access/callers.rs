@@ -26,18 +26,24 @@ pub(super) fn jwt_file(world: &World, lines: &str) {
 
 /// A JWT of the subject `ida`, which OpenSSL signs.
 pub(super) fn jwt(world: &World) -> String {
-    jwt_until(world, "$(($(date +%s) + 3600))")
+    jwt_of(world, "ida")
 }
 
-/// Like [`jwt`], with a word of the shell as its `exp`.
-fn jwt_until(world: &World, expiry: &str) -> String {
+pub(super) fn jwt_of(world: &World, subject: &str) -> String {
+    signed(world, subject, "$(($(date +%s) + 3600))")
+}
+
+/// `expiry` is a word of the shell.
+fn signed(world: &World, subject: &str, expiry: &str) -> String {
     let script = r#"
         encode() { openssl base64 -A | tr '+/' '-_' | tr -d '=\n'; }
         head=$(printf '{"alg":"HS256"}' | encode)
-        body=$(printf '{"iss":"login","aud":"app","sub":"ida","roles":["cook"],"scope":"mail orders","staff":true,"level":"3","exp":%s}' EXPIRY | encode)
+        body=$(printf '{"iss":"login","aud":"app","sub":%s,"roles":["cook"],"scope":"mail orders","staff":true,"level":"3","exp":%s}' "$SUBJECT" EXPIRY | encode)
         printf %s "$head.$body.$(printf %s "$head.$body" | openssl dgst -sha256 -binary -hmac "$SECRET" | encode)""#;
     let script = script.replace("EXPIRY", expiry);
-    Done::of(world.shell(&script).env("SECRET", SECRET).spawn().unwrap()).ok()
+    let subject = serde_json::json!(subject).to_string();
+    let variables = [("SECRET", SECRET), ("SUBJECT", &subject)];
+    Done::of(world.shell(&script).envs(variables).spawn().unwrap()).ok()
 }
 
 /// The status of the answer to `METHOD URL [BODY]`. An empty token is left out.
@@ -96,7 +102,7 @@ fn a_jwt_must_give_its_expiry_in_seconds() {
     jwt_file(&world, "read main\n");
     let node = world.serve(&words("--http 127.0.0.1:0 --http-jwt jwt"));
     let check = |expiry| {
-        let caller = format!("jwt:{}", jwt_until(&world, expiry));
+        let caller = format!("jwt:{}", signed(&world, "ida", expiry));
         node.dhlrs(&world, &["access", "check", &caller, "//main"])
     };
     // The end of the year 9999.

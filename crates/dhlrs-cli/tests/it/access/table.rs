@@ -4,6 +4,7 @@
 
 mod history;
 mod links;
+mod templates;
 mod unlisted;
 mod workers;
 
@@ -38,6 +39,7 @@ const RIGHTS: &[(&str, &str, char)] = &[
     ("admin", "WWWWW", 'a'),
     ("read main", "RR---", 'p'),
     ("write other", "--W--", 'p'),
+    ("write oth*, read m*/{sub}", "r-W--", 'p'),
     ("read main/{sub}", "r----", 'p'),
     ("write main/{sub} other/{sub}", "w-w--", 'p'),
     ("write main/{sub} other/{sub}, read nodes", "mRmRR", 's'),
@@ -169,6 +171,7 @@ const NODE_REQUESTS: &[(&str, &str, &str)] = &[
     ("remove line", "", "a"),
     ("add store", "", "a"),
     ("add replica", "", "a"),
+    ("remove store", "", "a"),
     ("invite", "", "a"),
     ("enrol again", "", ""),
     ("own file", "", "a"),

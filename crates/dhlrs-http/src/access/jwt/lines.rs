@@ -1,13 +1,14 @@
 //! Lines of rights that depend on claims, such as `if "cook" in roles: write main/cooks.{sub}`.
 //!
 //! Lines are parsed before any token is seen. Claim values are never parsed, so each value is exactly one label,
-//! whatever it contains.
+//! whatever it contains, or the end of the name of a template's store.
 
 use std::fmt;
 
-use dhlrs_path::Path;
+use dhlrs_node::NodeHandle;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::ClaimCondition;
-use dhlrs_wire::access::{Permit, PermitPlace};
+use dhlrs_wire::access::{Permit, PermitPlace, StorePrefix, StoreSelector};
 
 use crate::access::jwt::claims::{Claims, labels_of, operand_of};
 use crate::response::failure::Failure;
@@ -15,18 +16,25 @@ use crate::response::failure::Failure;
 /// The maximum number of scopes that a token's claims expand one scope into.
 const PLACES_MAX: usize = 1_024;
 const CONDITION_FIRST: &str = r#"write the condition first, then a colon, then the access right, as in `if "cook" in roles: write main/kitchen`"#;
-const ONE_LABEL: &str =
-    "a claim placeholder must be a whole label of the path, as in main/users.{sub}";
+const ONE_LABEL: &str = "a claim placeholder must be a whole label of the path, as in main/users.{sub}, or follow the \
+    prefix of a template, as in tech-{sub}";
 
 /// Why a line grants a token nothing.
 type Unmet = String;
+
+/// The rights that a line gives a token.
+pub(super) struct Granted {
+    pub(super) permit: Permit,
+    /// The stores that claims name, each with its spelling in the line, such as `tech-{sub}`.
+    pub(super) claimed: Vec<(String, StoreName)>,
+}
 
 pub(super) struct Line {
     text: String,
     /// `None`: the line applies to every token.
     condition: Option<ClaimCondition>,
-    /// The permit as a template, in which the label `{N}` is a placeholder for the claim with index N.
-    pub(super) pattern: Permit,
+    /// The permit as a template, in which `{N}` is a placeholder for the claim with index N.
+    pattern: Permit,
     claims: Vec<String>,
 }
 
@@ -73,7 +81,10 @@ impl Line {
         };
         let is_whole = |label: &str| line.claim_at(label).is_some() || !label.contains(['{', '}']);
         for place in &line.pattern.places {
-            if !(place.path.steps()).all(|step| step.label().is_some_and(is_whole)) {
+            let is_literal = !place.store.to_string().contains(['{', '}']);
+            if !(is_literal || line.claim_of_store(place).is_some())
+                || !(place.path.steps()).all(|step| step.label().is_some_and(is_whole))
+            {
                 return Err(ONE_LABEL);
             }
         }
@@ -81,7 +92,11 @@ impl Line {
     }
 
     /// Returns the rights that the line gives a token with these claims.
-    pub(super) fn permit(&self, claims: Claims<'_>) -> Result<Result<Permit, Unmet>, Failure> {
+    pub(super) fn grant(
+        &self,
+        claims: Claims<'_>,
+        node: &NodeHandle,
+    ) -> Result<Result<Granted, Unmet>, Failure> {
         let labels = match self
             .check_condition(claims)
             .and_then(|()| self.labels(claims))
@@ -89,22 +104,73 @@ impl Line {
             Ok(labels) => labels,
             Err(unmet) => return Ok(Err(unmet)),
         };
-        let mut places = Vec::new();
+        let (mut places, mut claimed) = (Vec::new(), Vec::new());
         for pattern in &self.pattern.places {
             let paths = self.paths(pattern, &labels)?;
             // A permit without scopes would apply to all stores.
             if paths.is_empty() {
                 return Ok(Err("a claim is not a valid label".to_owned()));
             }
-            places.extend(paths.into_iter().map(|path| PermitPlace {
-                store: pattern.store.clone(),
-                path,
-            }));
+            let mut stores = vec![pattern.store.clone()];
+            if let Some((prefix, claim)) = self.claim_of_store(pattern) {
+                check_count(labels[claim].len() * paths.len())?;
+                let names = labels[claim]
+                    .iter()
+                    .map(|value| node.claimed_store(&prefix, value));
+                let (names, unmet): (Vec<_>, Vec<_>) = names.partition(Result::is_ok);
+                if let (true, Some(Err(why))) = (names.is_empty(), unmet.into_iter().next()) {
+                    return Ok(Err(why));
+                }
+                let spelling = format!("{}{{{}}}", prefix.start(), self.claims[claim]);
+                claimed.extend(
+                    names
+                        .iter()
+                        .flatten()
+                        .map(|name| (spelling.clone(), name.clone())),
+                );
+                stores = names
+                    .into_iter()
+                    .flatten()
+                    .map(StoreSelector::One)
+                    .collect();
+            }
+            for store in stores {
+                places.extend(paths.iter().cloned().map(|path| PermitPlace {
+                    store: store.clone(),
+                    path,
+                }));
+            }
         }
-        Ok(Ok(Permit {
+        let permit = Permit {
             places,
             ..self.pattern
-        }))
+        };
+        Ok(Ok(Granted { permit, claimed }))
+    }
+
+    /// Returns why a scope of the line can give no token any right at this node.
+    pub(super) fn mistakes(&self, node: &NodeHandle) -> impl Iterator<Item = String> {
+        let lacking = node.lacking_stores([&self.pattern]);
+        self.pattern.places.iter().filter_map(move |place| {
+            if let Some((prefix, _)) = self.claim_of_store(place) {
+                let why = node.check_template(&prefix).err()?;
+                return Some(format!("the line `{self}` of the JWT file grants nothing, because {why}"));
+            }
+            let store = place.store.name().filter(|name| lacking.contains(name))?;
+            Some(format!(
+                "the rights of JWTs refer to the store {store}, which does not exist on this node: correct the name, or add the store"
+            ))
+        })
+    }
+
+    /// Returns the prefix and the index of the claim in a store `PREFIX{N}`.
+    fn claim_of_store(&self, place: &PermitPlace) -> Option<(StorePrefix, usize)> {
+        let name = place.store.name()?.as_str();
+        let (start, placeholder) = name.split_at(name.find('{')?);
+        Some((
+            format!("{start}*").parse().ok()?,
+            self.claim_at(placeholder)?,
+        ))
     }
 
     fn check_condition(&self, claims: Claims<'_>) -> Result<(), Unmet> {
@@ -135,11 +201,7 @@ impl Line {
             let claim = self.claim_at(label);
             let literal = [label.to_owned()];
             let labels = claim.map_or(&literal[..], |index| &claims[index]);
-            if paths.len() * labels.len() > PLACES_MAX {
-                let message =
-                    format!("the claims of the JWT expand to more than {PLACES_MAX} scopes");
-                return Err(Failure::denied(message));
-            }
+            check_count(paths.len() * labels.len())?;
             for parent in std::mem::take(&mut paths) {
                 paths.extend(labels.iter().filter_map(|label| parent.child(label).ok()));
             }
@@ -167,13 +229,21 @@ impl fmt::Display for Line {
     }
 }
 
+fn check_count(places: usize) -> Result<(), Failure> {
+    if places > PLACES_MAX {
+        let message = format!("the claims of the JWT expand to more than {PLACES_MAX} scopes");
+        return Err(Failure::denied(message));
+    }
+    Ok(())
+}
+
 /// Replaces each claim name in `word` with its index in `claims`, because claim names can contain dots and slashes.
 fn with_indexes(mut word: &str, claims: &mut Vec<String>) -> Result<String, &'static str> {
     let mut indexed = String::new();
     while let Some((before, rest)) = word.split_once('{') {
         let (name, after) = rest.split_once('}').ok_or(ONE_LABEL)?;
         indexed += &format!("{before}{{{}}}", claims.len());
-        if name.is_empty() || !indexed.contains('/') {
+        if name.is_empty() {
             return Err(ONE_LABEL);
         }
         claims.push(name.to_owned());

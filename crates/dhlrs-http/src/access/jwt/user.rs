@@ -6,6 +6,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use dhlrs_node::NodeHandle;
+use dhlrs_path::StoreName;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Header, Validation};
@@ -31,6 +33,8 @@ pub(crate) struct User {
     /// Issuer and subject, separated by a line break. An access token cannot contain a line break, so the two never
     /// collide. Stores keep hashes of this string.
     pub(crate) identity: String,
+    /// The stores that the token's claims name, each with its spelling in the JWT file, such as `tech-{sub}`.
+    pub(crate) claimed: Vec<(String, StoreName)>,
     /// The token's expiry time, since the Unix epoch.
     expiry: Duration,
     settings: Arc<Settings>,
@@ -47,7 +51,7 @@ impl User {
         time_until(self.expiry)
     }
 
-    pub(super) fn new(verified: Verified) -> Result<Self, Failure> {
+    pub(super) fn new(verified: Verified, node: &NodeHandle) -> Result<Self, Failure> {
         let Verified {
             claims,
             subject,
@@ -56,13 +60,18 @@ impl User {
             key,
         } = verified;
         let mut permits = Vec::new();
+        let mut claimed = Vec::new();
         let claims = Claims::new(&claims, &settings.trusted);
         for line in &settings.lines {
-            permits.extend(line.permit(claims)?.ok());
+            if let Ok(granted) = line.grant(claims, node)? {
+                permits.push(granted.permit);
+                claimed.extend(granted.claimed);
+            }
         }
         Ok(Self {
             identity: format!("{}\n{subject}", settings.issuer),
             principal: Arc::new(Principal::new(PrincipalKind::Jwt, subject, permits)),
+            claimed,
             expiry,
             settings,
             key,

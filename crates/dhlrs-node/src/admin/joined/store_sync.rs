@@ -28,7 +28,7 @@ impl Joined {
             for store in &self.stores {
                 let is_new =
                     store.is_writable && !stored.iter().any(|name| name == store.name.as_str());
-                let handle = stores.handle(&store.name);
+                let handle = stores.node.local(&store.name);
                 while is_new
                     && handle
                         .control()

@@ -96,8 +96,8 @@ impl Fetcher {
     pub(crate) async fn run(mut self) {
         loop {
             let Err(cause) = self.follow().await;
-            // The node is being shut down.
-            if cause.kind() == ErrorKind::Closed {
+            // The node is being shut down, or the store was removed.
+            if cause.kind() == ErrorKind::Closed || cause.refusal() == Some(RefusalKind::NoStore) {
                 return;
             }
             sleep(Duration::from_millis(RETRY_MS_MAX)).await;

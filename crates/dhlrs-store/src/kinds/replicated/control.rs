@@ -38,6 +38,15 @@ impl Replicated {
         if !cx.state.is_open() || !self.replica.is_rooted() {
             return;
         }
+        let keeper = self.replica.replication.keeper.as_ref();
+        if keeper.is_some_and(|keeper| keeper.adopts_by_itself)
+            && let Some(log) = self.replica.feeds.set().control()
+            && !log.may_append()
+        {
+            let (number, id) = log.head();
+            // A failure is reported below, as the wait for an admin.
+            let _ = self.adopt(cx, now, number, id, out);
+        }
         let awaits_adoption = self.replica.awaits_adoption();
         if !std::mem::replace(&mut self.awaits_adoption, awaits_adoption) && awaits_adoption {
             out.extend(

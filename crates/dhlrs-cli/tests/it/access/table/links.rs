@@ -130,6 +130,9 @@ fn admin_request(name: &str) -> AdminRequest {
         "add store" => AdminRequest::AddStore {
             name: "third".parse().unwrap(),
         },
+        "remove store" => AdminRequest::RemoveStore {
+            name: "third".parse().unwrap(),
+        },
         "invite" => AdminRequest::Invite {
             key: Identity::from_seed([4; 32]).key(),
             name: "guest/main".parse().unwrap(),

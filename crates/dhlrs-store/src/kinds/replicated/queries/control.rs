@@ -212,7 +212,7 @@ impl Replicated {
         }
     }
 
-    fn adopt(
+    pub(crate) fn adopt(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
