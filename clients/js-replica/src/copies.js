@@ -3,8 +3,9 @@
 import { DhlrsError } from "./client/errors.js";
 import { Runner } from "./runner.js";
 
-/** @import { Change, Database } from "./database.js" */
+/** @import { Change } from "./database.js" */
 /** @import { Membership } from "./joining.js" */
+/** @import { Storage } from "./platform.js" */
 /** @import { Answer, Call, Settings } from "./runner.js" */
 
 /** @typedef {{ seed: number[], root?: string | null, prefix: string }} OldCopy */
@@ -36,7 +37,7 @@ export function replaced({ name, writable, root, prefix = FIRST, old = [], uncom
 /** @type {(stores: StoreSettings[], name: string, fields: Partial<StoreSettings>) => StoreSettings[]} */
 export const withFields = (stores, name, fields) => stores.map((store) => (store.name === name ? { ...store, ...fields } : store));
 
-/** @type {(database: Database, stores: StoreSettings[]) => Pick<Database, "read" | "commit">} The database as an engine sees it. */
+/** @type {(database: Storage, stores: StoreSettings[]) => Pick<Storage, "read" | "commit">} The database as an engine sees it. */
 export function viewOf(database, stores) {
   /** @param {string} key */
   const place = (key) => stored(stores.find(({ name }) => OWN_KEYS.some((own) => key.startsWith(`${name}/${own}`)))?.prefix, key);
@@ -61,7 +62,7 @@ export class OldCopies {
   #runners = new Map();
   #database;
 
-  /** @param {Database} database */
+  /** @param {Storage} database */
   constructor(database) {
     this.#database = database;
   }

@@ -136,6 +136,7 @@ export class Endpoint {
       if (follow) this.call({ op: "unfollow", follow }).catch(() => {});
       signal?.removeEventListener("abort", abort);
     }
+    if (this.#tabs.endedBy && !signal?.aborted) throw this.#tabs.endedBy;
   }
 }
 

@@ -1,8 +1,10 @@
 // The module that `cargo xtask web` makes of the crate dhlrs-web, which describes each item.
 
-export default function init(options?: { module_or_path: string | URL }): Promise<unknown>;
+export default function init(options?: { module_or_path: string | URL | Uint8Array }): Promise<unknown>;
 
 export function read_invitation(text: string): string;
+
+export function sign_token(seed: Uint8Array, token: string): string;
 
 export interface Instruction {
   kind: string;

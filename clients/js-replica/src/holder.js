@@ -4,8 +4,10 @@ import { backOff } from "./client/backoff.js";
 import { DhlrsError } from "./client/errors.js";
 import { deletionOf, deletionOfOld, OldCopies, viewOf, withFields } from "./copies.js";
 import { withCutOff } from "./cut-off.js";
-import { Database } from "./database.js";
-import { join, membershipAfter, NEXT_SEED } from "./joining.js";
+import { join, joined, keysToJoin, membershipAfter, NEXT_SEED } from "./joining.js";
+import { hasParted, Loan, namesAfter, storeOf, storesToAsk } from "./loan.js";
+import { Look } from "./look.js";
+import { openDatabase } from "./platform.js";
 import { Runner } from "./runner.js";
 
 /** @import { CutOff } from "./cut-off.js" */
@@ -20,11 +22,20 @@ const RESTART_MS = 10_000;
 const WELCOME_MS = 60_000;
 /** The time for which `destroy` waits until the server has ended the feeds of the key. */
 const LEAVE_MS_MAX = 3_000;
+/** The time from a change to the look for forks and new files, and from a failed download to its retry. */
+const LOOK_MS = 1_000;
+const FILES_RETRY_MS = 15_000;
 
 export class Holder {
   #database;
   #onChange;
   #oldCopies;
+  /** `undefined`: the replica joins by an invitation. */
+  #loan;
+  /** @type {Promise<unknown>} */
+  #lastSignIn = Promise.resolve();
+  #signIns = 0;
+  #look = new Look(() => this.#lookAtStores(), LOOK_MS, FILES_RETRY_MS);
   /** @type {Membership | undefined} */
   #membership;
   /** @type {Runner | undefined} */
@@ -44,30 +55,43 @@ export class Holder {
 
   /**
    * @param {string} database
+   * @param {import("./user.js").User | undefined} user
    * @param {(store?: string) => void} onChange Gets a store or a live query, "" for the status, or nothing if anything may have changed.
    */
-  constructor(database, onChange) {
-    this.#database = new Database(database);
+  constructor(database, user, onChange) {
+    this.#database = openDatabase(database);
+    this.#loan = user && new Loan(user, () => this.#signIn());
     this.#onChange = onChange;
     this.#oldCopies = new OldCopies(this.#database);
-    addEventListener("online", this.#linkNow);
+    globalThis.addEventListener?.("online", this.#linkNow);
     this.#startInBackground();
   }
 
   /** @type {(call: Call) => Promise<Answer | undefined>} `undefined`: the holder was closed first. */
-  async call({ join, url, ...call }) {
+  async call({ join, url, keepsFiles, owner, ...call }) {
+    if (owner && !this.#membership) await this.#startIfNeeded();
+    // Another tab has destroyed the replica, and has joined under another name.
+    if (owner && this.#membership?.name !== owner) throw notJoined();
     const isOld = call.store?.includes("/");
     if (call.op === "deleteOldCopies" && !isOld) return this.#change(() => this.#deleteOldCopies(call.store, call.force));
+    if (call.op === "linkNow") {
+      this.#linkNow();
+      return { text: "null" };
+    }
     if (call.op === "destroy" && !isOld) return this.#change(() => this.#destroy(call.force));
     if (call.op === "dropStore" && !isOld) return this.#change(() => this.#dropStore(call.store, call.force));
     if (Object(call).condition === "missing" && this.#membership?.withholdsIncomplete && this.#isIncomplete(call.store)) {
       throw new DhlrsError("unavailable", "the first sync is incomplete, so the replica cannot tell whether a path is missing");
     }
-    const isIncomplete = call.op === "open" && (await this.#open(call.store, join, url));
+    const opened = call.op === "open" && (await this.#open(call.store, { invitation: join, url, keepsFiles }));
+    if (opened) call.store = opened.store;
+    const hasAllFiles = this.#membership?.keepsFiles?.includes(call.store) ?? false;
+    if (call.op === "keepFiles" && !hasAllFiles) return { text: "0" };
+    if (call.op === "freeSpace") call.whole = hasAllFiles;
     // After a failure of the database, reads go on without a start.
     for (let mayStart = call.key !== undefined; !this.#isClosed; mayStart = true) {
       await (mayStart || !this.#runner ? this.#startIfNeeded() : this.#lastChange);
-      if (!this.#membership) throw notJoined();
+      if (!this.#membership || (owner && this.#membership.name !== owner)) throw notJoined();
       const running = isOld ? this.#oldCopies.call(this.#membership, call) : this.#runner?.call(call);
       if (call.key) this.#written = Promise.allSettled([this.#written, running]).then(() => {});
       const answer = await running?.catch((error) => {
@@ -75,7 +99,7 @@ export class Holder {
         // The earlier holder has woken up, and may have stored this very call.
         this.#needsStart = true;
       });
-      if (answer && call.op === "open") return { text: JSON.stringify(isIncomplete) };
+      if (answer && opened) return { text: JSON.stringify(opened) };
       if (answer) return call.op === "status" ? this.#status(call.store, answer) : answer;
     }
     return undefined;
@@ -84,39 +108,92 @@ export class Holder {
   close() {
     this.#isClosed = true;
     clearInterval(this.#welcomes);
-    removeEventListener("online", this.#linkNow);
+    this.#loan?.close();
+    this.#look.close();
+    globalThis.removeEventListener?.("online", this.#linkNow);
     this.#stop();
     this.#database.close();
   }
 
-  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether the initial sync is incomplete. */
-  async #open(store, invitation, url) {
+  /**
+   * Returns the name of the store, the name of an invited replica, and whether its initial sync is incomplete.
+   *
+   * @type {(text: string, options: { invitation?: string, url?: string, keepsFiles: boolean }) => Promise<{ store: string, owner?: string, isIncomplete: boolean }>}
+   */
+  async #open(text, { invitation, url, keepsFiles }) {
     await this.#startIfNeeded();
-    return this.#change(async () => {
-      const [earlier, names] = [this.#membership, () => this.#membership?.stores.map(({ name }) => name) ?? []];
-      const link = url ?? earlier?.url ?? linkOf(location.origin);
-      if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link);
-      else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
+    const link = () => url ?? this.#membership?.url ?? linkOf(location.origin);
+    if (this.#loan && !storeOf(this.#membership, text)) await this.#signIn(text, link());
+    const opened = await this.#change(async () => {
+      const earlier = this.#membership;
+      if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link());
+      else if (earlier && earlier.url !== link()) await this.#startAs({ ...earlier, url: link() });
       if (!this.#membership) throw notJoined();
-      if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation does not include the store ${store}; it includes: ${names().join(", ")}`);
-      return this.#isIncomplete(store) && (this.#membership.withholdsIncomplete || this.#isEmpty(store));
+      const [store, names] = [storeOf(this.#membership, text), this.#membership.stores.map(({ name }) => name)];
+      if (!store) throw new DhlrsError("no_store", `the invitation does not include the store ${text}; it includes: ${names.join(", ")}`);
+      const owner = this.#loan ? undefined : this.#membership.name;
+      return { store, owner, isIncomplete: this.#isIncomplete(store) && (this.#membership.withholdsIncomplete || (await this.#isEmpty(store))) };
+    });
+    await this.#amend(({ keepsFiles: all = [] }) =>
+      all.includes(opened.store) !== keepsFiles && { keepsFiles: keepsFiles ? [...all, opened.store] : all.filter((name) => name !== opened.store) });
+    this.#look.ask();
+    return opened;
+  }
+
+  /** @type {(added?: string, url?: string) => Promise<void>} Each request replaces the loan, so they take turns. */
+  #signIn(added, url) {
+    this.#signIns++;
+    const result = this.#lastSignIn.then(() => this.#requestLoan(added, url)).finally(() => this.#signIns--);
+    this.#lastSignIn = result.catch(() => {});
+    return result;
+  }
+
+  /** @type {(added?: string, url?: string) => Promise<void>} It waits for the server outside `#change`, so that reads go on. */
+  async #requestLoan(added, url = this.#membership?.url) {
+    const [earlier, loan] = [this.#membership, this.#loan];
+    if (!loan || !url) return;
+    const stores = [...storesToAsk(earlier), ...(added === undefined ? [] : [added])];
+    const keys = earlier ? { seed: earlier.seed } : await keysToJoin(this.#database, earlier);
+    const answer = await loan.request(url, keys, stores);
+    const error = added === undefined ? undefined : answer.asked[added].error;
+    if (error) throw new DhlrsError(error.kind, error.message);
+    await this.#change(async () => {
+      const present = this.#membership;
+      // The replica was destroyed meanwhile.
+      if (this.#isClosed || String(present?.seed) !== String(earlier?.seed)) return;
+      const fields = { base: answer.base, url, names: namesAfter(present, answer) };
+      if (!present) return this.#startAs({ ...joined(present, keys, answer), ...fields });
+      if (hasParted(present, answer)) {
+        return this.#rejoin(async () => {
+          const next = await keysToJoin(this.#database, present);
+          return { ...joined(present, next, await loan.request(url, next, stores)), ...fields };
+        });
+      }
+      const next = { ...membershipAfter(present, answer), ...fields };
+      if (JSON.stringify([next.stores, next.names]) !== JSON.stringify([present.stores, present.names])) await this.#startAs(next);
     });
   }
 
-  /** @type {(invitation: string, url: string) => Promise<void>} One commit replaces the key and the replicas. */
+  /** @type {(invitation: string, url: string) => Promise<void>} */
   async #redeem(invitation, url) {
-    await this.#written;
-    // The server evicts the old key, and a linked engine would ask it for another feed.
-    this.#stop();
     try {
-      const membership = await join(this.#database, this.#membership, invitation, url);
-      await this.#database.commit([{ key: MEMBERSHIP, value: membership }, { key: NEXT_SEED }]);
-      this.#problems.clear();
+      await this.#rejoin(() => join(this.#database, this.#membership, invitation, url));
     } catch (cause) {
       if (!this.#membership || !(cause instanceof DhlrsError)) throw cause;
       // The invitation may be another user's, who must not get this replica.
       const hint = "open the replica without `join`; for another user, call `destroy()` first, or give each user a `database`";
       throw new DhlrsError(cause.kind, `this browser has the replica of ${this.#membership.name}, and ${cause.message}`, { hint, cause });
+    }
+  }
+
+  /** @type {(enrol: () => Promise<Membership>) => Promise<void>} One commit replaces the key and the replicas. */
+  async #rejoin(enrol) {
+    await this.#written;
+    // The server evicts the old key, and a linked engine would ask it for another feed.
+    this.#stop();
+    try {
+      await this.#database.commit([{ key: MEMBERSHIP, value: await enrol() }, { key: NEXT_SEED }]);
+      this.#problems.clear();
     } finally {
       await this.#start();
     }
@@ -206,8 +283,12 @@ export class Holder {
   async #status(store, { text }) {
     const { cutOff: found, writable, inSync, problems, ...rest } = JSON.parse(text);
     const own = this.#membership?.stores.find(({ name }) => name === store);
-    const returning = Boolean(own?.uncompared);
-    const cutOff = (await this.#cutOff(store, found, inSync)) ?? (own?.isWithdrawn ? "withdrawn" : null);
+    const cause = await this.#cutOff(store, found, inSync);
+    // A token needs no new invitation.
+    const rejoins = Boolean(this.#loan) && cause === "forked" && !own?.isWithdrawn;
+    if (rejoins && this.#isConnected && this.#signIns === 0) this.#signIn().catch(({ message }) => this.#problems.set("join_incomplete", message));
+    const returning = rejoins || Boolean(own?.uncompared);
+    const cutOff = rejoins ? null : (cause ?? (own?.isWithdrawn ? "withdrawn" : null));
     if (inSync && this.#isConnected && this.#isIncomplete(store)) {
       await this.#amend(({ incomplete }) => this.#isIncomplete(store) && { incomplete: incomplete?.filter((name) => name !== store) });
     }
@@ -215,7 +296,7 @@ export class Holder {
     const { failure } = this.#database;
     const more = [...this.#problems, ...(failure ? [[failure.kind, failure.message]] : [])];
     const status = {
-      ...rest, name, returning,
+      ...rest, name, store, returning,
       oldCopies: own?.old?.length ?? 0,
       connected: this.#isConnected,
       inSync: inSync && this.#isConnected && !returning && !own?.isWithdrawn,
@@ -304,6 +385,7 @@ export class Holder {
     if (kind === "up") {
       this.#isConnected = true;
       this.#problems.delete("link_down");
+      this.#problems.delete("token_refused");
       this.#noteRefusal(false, false);
       void this.#askWelcome();
     } else if (kind === "stopped") {
@@ -312,21 +394,51 @@ export class Holder {
     }
     // A store that no page has opened becomes complete too. Its `open` reports a failure.
     for (const name of this.#membership?.incomplete ?? []) this.call({ op: "status", store: name }).catch(() => {});
+    this.#look.ask();
     this.#onChange(store);
+  }
+
+  /** Notices a fork, and fetches new files, although the page asks for nothing. Returns whether files are still missing. */
+  async #lookAtStores() {
+    const failures = [];
+    for (const { name: store } of (this.#isConnected && this.#membership?.stores.filter((own) => !own.isWithdrawn)) || []) {
+      try {
+        if (this.#loan) await this.call({ op: "status", store });
+        const missing = Number((await this.call({ op: "keepFiles", store }))?.text);
+        if (missing > 0) failures.push(`the server does not have ${missing} files of ${store} yet`);
+      } catch (error) {
+        failures.push(Object(error).message);
+      }
+    }
+    if (failures[0] !== this.#problems.get("attachments_missing")) {
+      if (failures[0]) this.#problems.set("attachments_missing", failures[0]);
+      else this.#problems.delete("attachments_missing");
+      this.#onChange("");
+    }
+    return failures.length > 0;
   }
 
   /** @type {(runner: Runner, url: string) => Promise<void>} */
   async #keepLinked(runner, url) {
     for (let failures = 0; runner === this.#runner; failures++) {
-      const { isDenied, isOtherBase, message } = await runner.link(url).catch(({ message }) => ({ isDenied: false, isOtherBase: false, message }));
+      const { isDenied, isOtherBase, message, kind } = await this.#link(runner, url).catch(({ message, kind }) => ({ isDenied: false, isOtherBase: false, message, kind }));
       if (runner !== this.#runner) return;
       if (this.#isConnected) failures = 0;
       this.#isConnected = false;
       this.#problems.set("link_down", message);
-      if (isDenied || isOtherBase) this.#noteRefusal(isDenied, !isDenied);
+      if (kind === "no_token") this.#problems.set("token_refused", message);
+      // The next sign-in finds out what has changed.
+      if (this.#loan) this.#loan.isHeld = false;
+      else if (isDenied || isOtherBase) this.#noteRefusal(isDenied, !isDenied);
       this.#onChange("");
       await backOff(failures, LINK_BACKOFF, (this.#pause = new AbortController()).signal);
     }
+  }
+
+  /** @type {(runner: Runner, url: string) => Promise<import("./runner.js").Ending & { kind?: string }>} Links until the link ends. */
+  async #link(runner, url) {
+    if (this.#loan && !this.#loan.isHeld) await this.#signIn();
+    return runner === this.#runner ? runner.link(url) : { isDenied: false, message: "the replica has started again" };
   }
 
   #linkNow = () => this.#pause.abort();
@@ -350,6 +462,7 @@ export class Holder {
 
   /** Follows a change of the rights. A root also writes a missing grant when it is asked. */
   async #askWelcome() {
+    if (this.#loan) return;
     try {
       const answer = await this.#runner?.call({ op: "welcome" });
       this.#problems.delete("join_incomplete");

@@ -8,6 +8,7 @@ export { Decimal, Float, Timestamp, revive } from "./client/values.js";
 export { openReplica } from "./open.js";
 export { Replica } from "./replica.js";
 
+/** @typedef {import("./client/bearer.js").Token} Token */
 /** @typedef {import("./client/warnings.js").Note} Note */
 /** @typedef {import("./client/paths.js").Path} Path */
 /**

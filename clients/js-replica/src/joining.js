@@ -5,14 +5,15 @@ import { replaced } from "./copies.js";
 import { read_invitation } from "./engine.js";
 import { Runner } from "./runner.js";
 
-/** @import { Database } from "./database.js" */
+/** @import { Storage } from "./platform.js" */
 /** @import { Settings } from "./runner.js" */
 
 /**
  * `incomplete` names the stores that have not been in sync since the replica has joined or got them. `redeemed` has the earlier
  * invitations. Without `withholdsIncomplete`, a page of 0.1 may have written to an incomplete store, which therefore opens.
+ * `names` has the store for each spelling such as `tech-{sub}`, and `keepsFiles` the stores with `attachments: "all"`.
  *
- * @typedef {Settings & Obstacles & { url: string, invitation: string, redeemed?: string[], shutOut?: boolean, incomplete?: string[], withholdsIncomplete?: boolean }} Membership
+ * @typedef {Settings & Obstacles & { url: string, invitation?: string, redeemed?: (string | undefined)[], names?: Record<string, string>, keepsFiles?: string[], shutOut?: boolean, incomplete?: string[], withholdsIncomplete?: boolean }} Membership
  */
 /**
  * @typedef {object} Obstacles The findings of the last contact.
@@ -20,21 +21,20 @@ import { Runner } from "./runner.js";
  * @property {Record<string, import("./cut-off.js").CutOff | null>} [cutOff] By store.
  */
 /** @typedef {Pick<Settings, "name" | "stores">} Welcome */
+/** @typedef {{ seed: number[], oldSeed?: number[] }} Keys The secret key, and the one that it replaces. */
 
 /** The key of the first secret key. */
 const SEED = "/seed";
 /** The key of the secret key that replaces the present one. A membership with a new key deletes it. */
 export const NEXT_SEED = "/next-seed";
 
-/** @type {(database: Database, earlier: Membership | undefined, invitation: string, url: string) => Promise<Membership>} */
+/** @type {(database: Storage, earlier: Membership | undefined, invitation: string, url: string) => Promise<Membership>} */
 export async function join(database, earlier, invitation, url) {
   const { seed: guest, base, until } = parse(invitation);
   // The server may have forgotten the present key, and would then give it the other name.
   const invited = earlier && (await ask(database, { seed: guest, base }, url));
   if (invited && invited.name !== earlier?.name) throw unusable(`the invitation is for ${invited.name}`);
-  // A root key knows the present key by feeds that the replica cannot continue.
-  const oldSeed = earlier?.stores.some(({ root, seed }) => root && !seed) ? earlier.seed : undefined;
-  const seed = oldSeed ? await storedSeed(database, NEXT_SEED) : (earlier?.seed ?? (await storedSeed(database, SEED)));
+  const { seed, oldSeed } = await keysToJoin(database, earlier);
   const enrolled = await ask(database, { seed: guest, base }, url, [...seed, ...(oldSeed ?? [])]).catch(async (error) => {
     // The server has revoked the next key of an interrupted attempt.
     if (error.kind === "invalid") await database.commit([{ key: NEXT_SEED }]);
@@ -46,10 +46,23 @@ export async function join(database, earlier, invitation, url) {
     const isOver = Date.parse(until) <= Date.now();
     throw unusable(isOver ? `the invitation has expired at ${until}` : "the invitation was used already, or was withdrawn: ask for a new one");
   }
+  const redeemed = earlier && [...(earlier.redeemed ?? []), earlier.invitation];
+  return { ...joined(earlier, { seed, oldSeed }, welcome), base, url, invitation, redeemed };
+}
+
+/** @type {(database: Storage, earlier: Membership | undefined) => Promise<Keys>} */
+export async function keysToJoin(database, earlier) {
+  // A root key knows the present key by feeds that the replica cannot continue.
+  const oldSeed = earlier?.stores.some(({ root, seed }) => root && !seed) ? earlier.seed : undefined;
+  return { seed: oldSeed ? await storedSeed(database, NEXT_SEED) : (earlier?.seed ?? (await storedSeed(database, SEED))), oldSeed };
+}
+
+/** @type {(earlier: Membership | undefined, keys: Keys, welcome: Welcome) => Omit<Membership, "base" | "url">} */
+export function joined(earlier, { seed, oldSeed }, welcome) {
   const incomplete = welcome.stores.map(({ name }) => name);
   const kept = (earlier?.stores ?? []).map((store) => ({ ...store, seed: store.seed ?? oldSeed, uncompared: store.uncompared ?? [] }));
-  const redeemed = earlier && [...(earlier.redeemed ?? []), earlier.invitation];
-  return { seed, base, url, invitation, redeemed, name: welcome.name, stores: storesAfter({ seed, stores: kept }, welcome), incomplete, withholdsIncomplete: true };
+  const stores = storesAfter({ seed, stores: kept }, welcome);
+  return { seed, name: welcome.name, stores, incomplete, withholdsIncomplete: true, keepsFiles: earlier?.keepsFiles };
 }
 
 /** @type {(earlier: Membership, welcome: Welcome) => Membership} */
@@ -78,7 +91,7 @@ function storesAfter(earlier, { stores }) {
   return [...offered, ...withdrawn.map((old) => ({ ...old, writable: false, isWithdrawn: true, uncompared: old.uncompared?.length ? old.uncompared : undefined }))];
 }
 
-/** @type {(database: Database, key: string) => Promise<number[]>} */
+/** @type {(database: Storage, key: string) => Promise<number[]>} */
 async function storedSeed(database, key) {
   const [stored] = await database.read(key);
   const value = stored ?? [...crypto.getRandomValues(new Uint8Array(32))];
@@ -89,7 +102,7 @@ async function storedSeed(database, key) {
 /**
  * `undefined`: the server does not know the key.
  *
- * @type {(database: Database, keys: Pick<Settings, "seed" | "base">, url: string, enrolled?: number[]) => Promise<Welcome | undefined>}
+ * @type {(database: Storage, keys: Pick<Settings, "seed" | "base">, url: string, enrolled?: number[]) => Promise<Welcome | undefined>}
  */
 async function ask(database, keys, url, enrolled = []) {
   const runner = new Runner({ ...keys, name: `client/${crypto.randomUUID()}`, stores: [] }, database, () => {});

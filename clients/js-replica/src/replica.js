@@ -19,6 +19,7 @@ import { exportOf } from "./export.js";
 /**
  * @typedef {object} Status
  * @property {string} name The name of this replica at the server.
+ * @property {string} store The name of its store.
  * @property {string} key Its public key.
  * @property {boolean} connected
  * @property {boolean} inSync Whether it is connected, and has the same changes as the server.
@@ -81,7 +82,7 @@ export class Replica extends DocumentStore {
 
   /**
    * Waits until this replica and the server have the same changes, and the server has all local attachments. A read then
-   * sees each write that the server had acknowledged before the call. It fails with
+   * sees each write that the server had acknowledged before the call, with its files if `attachments` is "all". It fails with
    * `denied` if the replica is shut out or has lost this store, with `cut_off` if it is cut off in another way, and with
    * `drafts_waiting` if drafts still have to be applied or dropped.
    *
@@ -89,6 +90,7 @@ export class Replica extends DocumentStore {
    */
   async sync({ signal } = {}) {
     await this.#inTurn({ op: "check", path: "" }, signal, async () => {});
+    await this.#endpoint.call({ op: "linkNow" }, { signal });
     for await (const { shutOut, cutOff, problems, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
       if (shutOut) throw new DhlrsError("denied", "the server refuses this replica's key: ask an admin for a new invitation");
       if (cutOff) throw new DhlrsError(cutOff === "withdrawn" ? "denied" : "cut_off", problems[0].message, { hint: problems[0].remedy });
@@ -208,7 +210,7 @@ export class Replica extends DocumentStore {
     await this.#ask({ op: "deleteOldCopies", force: force === true, key: crypto.randomUUID() });
   }
 
-  /** @returns {Promise<number>} Deletes the local attachments that are on the server, and returns the bytes freed. */
+  /** @returns {Promise<number>} Deletes the local attachments that are on the server, except those that `attachments` keeps. Returns the bytes freed. */
   freeSpace() {
     return this.#ask({ op: "freeSpace" });
   }
@@ -269,7 +271,22 @@ export class Replica extends DocumentStore {
     for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of destroy`);
     await this.#endpoint.written();
     await this.#ask({ op: "destroy", force: force === true, key: crypto.randomUUID() });
-    await this.#tabs.close();
+    await Promise.all([this.#tabs.close(), this.#tabs.user?.forget()]);
+  }
+
+  /**
+   * Forgets the user of `token`, and closes the replica. Like `destroy`, it deletes all their stores from this browser, unless the
+   * server lacks a write. The stores are then `kept` until the same user signs in again.
+   *
+   * @returns {Promise<{ kept: boolean }>}
+   */
+  async signOut() {
+    const { user } = this.#tabs;
+    if (!user) throw new DhlrsError("invalid", "this replica has joined by an invitation, so it has no user", { hint: "call `destroy()`" });
+    await user.forget();
+    const kept = await this.destroy().then(() => false, () => true);
+    await this.close();
+    return { kept };
   }
 
   /**
@@ -288,7 +305,7 @@ export class Replica extends DocumentStore {
   /** @type {(signal?: AbortSignal) => Promise<boolean>} `false`: the status has changed, and has the cause. */
   async #hasReachedServer(signal) {
     for (;;) {
-      const kind = await this.#endpoint.call({ op: "reachServer" }, { signal }).then(() => null, (error) => {
+      const kind = await this.#fetchNews(signal).then(() => null, (error) => {
         if (!["timeout", "unavailable", "overloaded", "no_route", "denied", "no_store"].includes(error?.kind)) throw error;
         return error.kind;
       });
@@ -296,6 +313,14 @@ export class Replica extends DocumentStore {
       if (!(await this.status()).inSync) return false;
       await new Promise((resolve) => setTimeout(resolve, REACH_PAUSE_MS));
     }
+  }
+
+  /** @param {AbortSignal} [signal] */
+  async #fetchNews(signal) {
+    const ask = (/** @type {string} */ op) => this.#endpoint.call({ op }, { signal });
+    await ask("reachServer");
+    // A file may be missing because the link has ended, or because its author has not sent it yet.
+    if ((await ask("keepFiles")).text !== "0") await ask("reachServer");
   }
 
   /** @type {<T>(target: Target, signal: AbortSignal | undefined, work: () => Promise<T>) => Promise<T>} */

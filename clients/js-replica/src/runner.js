@@ -57,7 +57,7 @@ export class Runner {
   async link(url) {
     const [id, socket] = [++this.#lastId, new WebSocket(url)];
     // A browser does not tell a page why a handshake has failed.
-    const ending = { isDenied: false, message: `${url} does not answer, has no --access, or refuses this origin (--http-origin)` };
+    const ending = { isDenied: false, message: `${url} does not answer, has neither --access nor --http-jwt, or refuses this origin (--http-origin)` };
     const late = setTimeout(() => socket.close(), CONNECT_MS_MAX);
     socket.binaryType = "arraybuffer";
     socket.onopen = () => {
@@ -102,7 +102,7 @@ export class Runner {
       const wakeMs = driver.run() ?? Infinity;
       for (let next; (next = driver.next_instruction()); next.free()) this.#execute(next);
       clearTimeout(this.#timer);
-      this.#timer = setTimeout(() => this.#step(() => {}), Math.min(Math.ceil(wakeMs - performance.now()), TIMER_MS_MAX));
+      this.#timer = setTimeout(() => this.#step(() => {}), Math.min(Math.max(Math.ceil(wakeMs - performance.now()), 0), TIMER_MS_MAX));
     } catch (cause) {
       // The module traps when the memory is exhausted.
       console.error("dhlrs: the engine has failed", cause);

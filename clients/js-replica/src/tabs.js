@@ -4,6 +4,7 @@
 import { DhlrsError } from "./client/errors.js";
 import { outcomeUnknown } from "./client/http.js";
 import { Holder } from "./holder.js";
+import { lockOf } from "./platform.js";
 
 /** @import { Answer, Call } from "./runner.js" */
 
@@ -25,6 +26,10 @@ export class Tabs {
   /** @type {Set<(store?: string) => void>} Each gets a changed store or live query, "" for the status, or nothing if anything may have changed. */
   listeners = new Set();
   isClosed = false;
+  /** @type {string | undefined} The name under which the page has opened an invited replica. Its calls reach no other. */
+  owner;
+  /** @type {DhlrsError | undefined} Why the replica has closed. `undefined`: it is open, or the page has closed it. */
+  endedBy;
   #database;
   #channel;
   /** @type {Map<string, Pending>} */
@@ -38,41 +43,47 @@ export class Tabs {
   /** @type {Promise<void>} */
   #released;
   #isFrozen = false;
-  /** Removes the listeners of the page's life cycle. */
-  #listening = new AbortController();
+  /** Aborts when the replica closes. */
+  closing = new AbortController();
   #pings = { unanswered: 0, max: FIRST_PINGS_MAX, timer: setInterval(() => this.#ping(), PING_MS) };
 
-  /** @param {string} database */
-  constructor(database) {
+  /**
+   * @param {string} database
+   * @param {import("./user.js").User} [user] Without one, the replica joins by an invitation.
+   */
+  constructor(database, user) {
     this.#database = database;
-    this.#channel = new BroadcastChannel(`dhlrs-replica ${database}`);
+    this.user = user;
+    this.#channel = new BroadcastChannel(lockOf(database));
     this.#channel.onmessage = ({ data }) => this.#receive(data);
     this.#post({ type: "ping" });
     this.#released = this.#compete(false);
-    const { signal } = this.#listening;
+    const { signal } = this.closing;
     globalThis.document?.addEventListener("freeze", () => this.#freeze(), { signal });
     globalThis.document?.addEventListener("resume", () => this.#resume(), { signal });
-    addEventListener("pagehide", () => this.#freeze(), { signal });
-    addEventListener("pageshow", () => this.#resume(), { signal });
+    globalThis.addEventListener?.("pagehide", () => this.#freeze(), { signal });
+    globalThis.addEventListener?.("pageshow", () => this.#resume(), { signal });
   }
 
   /** @type {(call: Call) => Promise<Answer>} A call with a `key` is a write. */
   call(call) {
     return new Promise((resolve, reject) => {
-      if (this.isClosed) return reject(closed());
-      const [id, pending] = [crypto.randomUUID(), { call, resolve, reject }];
+      if (this.isClosed) return reject(this.endedBy ?? closed());
+      const [id, pending] = [crypto.randomUUID(), { call: { ...call, owner: this.owner }, resolve, reject }];
       if (this.#term) this.#send(id, pending);
       this.#pending.set(id, pending);
     });
   }
 
-  async close() {
+  /** @param {DhlrsError} [cause] The error of all further calls. */
+  async close(cause) {
+    if (!this.isClosed) this.endedBy = cause;
     this.isClosed = true;
     clearInterval(this.#pings.timer);
-    this.#listening.abort();
+    this.closing.abort();
     this.#channel.close();
     this.#release.abort();
-    for (const { call, reject } of this.#pending.values()) reject(call.key ? outcomeUnknown("the replica was closed", {}) : closed());
+    for (const { call, reject } of this.#pending.values()) reject(call.key ? outcomeUnknown("the replica was closed", {}) : (cause ?? closed()));
     this.#notify();
     await this.#released;
   }
@@ -109,7 +120,7 @@ export class Tabs {
   /** @param {AbortSignal} signal */
   async #hold(signal) {
     if (signal.aborted) return;
-    const holder = new Holder(this.#database, (store) => {
+    const holder = new Holder(this.#database, this.user, (store) => {
       this.#post({ type: "changed", store });
       this.#notify(store);
     });

@@ -25,8 +25,8 @@ export const TOKEN = "the-token-of-the-field-tests";
 export class Base extends TestNode {
   #phones = [];
 
-  /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`. */
-  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files, testMsMax = TEST_MS_MAX } = {}) {
+  /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`, and with `texts` by file name. */
+  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files, texts = {}, testMsMax = TEST_MS_MAX } = {}) {
     const own = `--name base/main --data data --store ${store} --access keys --http-tokens tokens --http-files app`.split(" ");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
@@ -38,7 +38,7 @@ export class Base extends TestNode {
     });
     cpSync(join(WEB, "field-app"), join(base.folder, "app"), { recursive: true, preserveTimestamps: true });
     writeFileSync(join(base.folder, "app/empty.html"), "<!doctype html>");
-    writeFileSync(join(base.folder, "tokens"), `${TOKEN} write\n`, { mode: 0o600 });
+    for (const [name, text] of Object.entries({ tokens: `${TOKEN} write\n`, ...texts })) writeFileSync(join(base.folder, name), text, { mode: 0o600 });
     if (files) {
       cpSync(files, base.folder, { recursive: true });
       // Git keeps no permissions.
@@ -57,9 +57,16 @@ export class Base extends TestNode {
   }
 
   async uninvitedPhone(name) {
+    const phone = await this.line(name);
+    await phone.start();
+    return phone;
+  }
+
+  /** A phone without its browser. */
+  async line(name) {
     const phone = new Phone(this, name);
     this.#phones.push(phone);
-    await Promise.all([phone.listen(), phone.start()]);
+    await phone.listen();
     return phone;
   }
 
@@ -125,7 +132,7 @@ class Phone {
 
   async goOnline() {
     this.#isCut = () => false;
-    for (const page of this.context.pages()) await page.evaluate(() => dispatchEvent(new Event("online")));
+    for (const page of this.context?.pages() ?? []) await page.evaluate(() => dispatchEvent(new Event("online")));
   }
 
   /** Loads the empty page, and opens the copy there. */

@@ -48,6 +48,17 @@ for (const hasRoot of [false, true]) {
   });
 }
 
+test("an open replica never becomes that of the next user", async (t) => {
+  const base = await Base.start(t);
+  const tablet = await base.phone("anna");
+  const [left, leaving] = [await tablet.tab(), await tablet.tab()];
+  await call(leaving, "destroy");
+  tablet.link = await base.run("invite", "carl", "--write", "field");
+  await tablet.open(leaving);
+  await assert.rejects(call(left, "set", "by", "anna"), { kind: "not_joined" });
+  await assert.rejects(call(left, "get"), { kind: "not_joined" });
+});
+
 test("the application shows a refused invitation, and can continue without it", async (t) => {
   const base = await Base.start(t);
   const tablet = await base.phone("anna");

@@ -98,7 +98,7 @@ function checked(token) {
 }
 
 /** @type {(signal: AbortSignal) => Promise<never>} */
-const abortOf = (signal) => new Promise((_, reject) => {
+export const abortOf = (signal) => new Promise((_, reject) => {
   signal.throwIfAborted();
   signal.addEventListener("abort", () => reject(signal.reason));
 });

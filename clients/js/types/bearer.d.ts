@@ -36,6 +36,8 @@ export class Bearer {
     send(attempt: (token: string | undefined) => Promise<Reply>, options: SendOptions): Promise<Reply>;
     #private;
 }
+/** @type {(signal: AbortSignal) => Promise<never>} */
+export const abortOf: (signal: AbortSignal) => Promise<never>;
 /**
  * An access token, or a function that returns the token of the user who is signed in. Each operation calls it, so it must answer
  * from a cache. After a refusal, the next call gets the refused token, so that the cache can drop it.
