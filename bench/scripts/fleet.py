@@ -1,7 +1,8 @@
 """The processor time of a hub whose store has many copies, each in a process of its own.
 
-`cargo xtask bench fleet [COPIES[+nodes]]...` runs it with the path of the program. With `+nodes`,
-the copies may reach each other, so the hub announces each one to all others.
+`cargo xtask bench fleet [COPIES[+nodes] | USERS/CONNECTED]...` runs it with the path of the program. With `+nodes`,
+the copies may reach each other, so the hub announces each one to all others. A case
+`USERS/CONNECTED` measures a node with a store for each user instead, whose replicas run in Node.
 """
 
 import json
@@ -18,6 +19,9 @@ from processes import free_port, memory_mb, processor_ms, start
 IDLE_S = 20
 WRITES = 10
 MEETING_S_MAX = 120
+CASES = ["100", "1000", "100+nodes", "1000+nodes", "10/10", "10000/1000"]
+SECRET = "a-secret-that-only-this-benchmark-uses"
+DRIVER = Path(__file__).resolve().with_name("users.mjs")
 
 
 def output(*command: str) -> str:
@@ -78,10 +82,34 @@ def measure(stack: ExitStack, program: str, copies: int, reach: str) -> None:
     )
 
 
+def measure_users(stack: ExitStack, program: str, users: str, connected: str) -> None:
+    jwt = Path("jwt")
+    jwt.touch(mode=0o600)
+    jwt.write_text(
+        f"issuer bench\naudience bench\nsecret {SECRET}\nwrite tech-{{sub}}\n"
+    )
+    output(program, "key", "--identity=root.key")
+    port = free_port()
+    template = f"--store=tech-*=replicated,max={2 * int(users) + 1000}"
+    own = ["--data=hub", "--root-key=root.key", "--listen=ws://127.0.0.1:0", template]
+    serve = ["env", "RUST_LOG=error", program, "serve", *own]
+    hub, _ = start(stack, *serve, f"--http={port}", "--http-jwt=jwt")
+    driver = [f"http://127.0.0.1:{port}", str(hub.pid), SECRET, users, connected]
+    subprocess.run(["node", DRIVER, *driver], check=True)
+
+    hub.kill()
+    hub.wait()
+    began, (hub, _) = time.monotonic(), start(stack, *serve)
+    print(f"  {time.monotonic() - began:.1f} s for a start", flush=True)
+
+
 if __name__ == "__main__":
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    for case in sys.argv[2:] or ["100", "1000", "100+nodes", "1000+nodes"]:
+    for case in sys.argv[2:] or CASES:
         count, reach = case.partition("+")[::2]
         with TemporaryDirectory() as folder, chdir(folder), ExitStack() as processes:
-            measure(processes, sys.argv[1], int(count), reach)
+            if "/" in case:
+                measure_users(processes, sys.argv[1], *case.split("/", 1))
+            else:
+                measure(processes, sys.argv[1], int(count), reach)

@@ -33,6 +33,8 @@ const BUILD: &str = "build";
 
 /// The benchmark of a replica in Chromium.
 const BROWSER: &str = "browser";
+/// The script that runs replicas in Node. It measures only their server.
+const RUNS_REPLICAS: &str = "fleet";
 /// The benchmark of the JavaScript client.
 const JAVASCRIPT: &str = "javascript";
 /// The benchmark of all interfaces. The target of this name is only its driver for Rust.
@@ -106,7 +108,12 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             "bench/scripts/{}.py",
             options.name.replace('-', "_")
         ));
-        let status = Command::new("python3")
+        let mut python = Command::new("python3");
+        if options.name == RUNS_REPLICAS {
+            web::build(workspace, web::Module::Quick)?;
+            python.envs(web::browser_variables(workspace, web::Module::Quick)?);
+        }
+        let status = python
             .arg("-B")
             .arg(script)
             .arg(build_with(workspace, PROFILE, &[])?)
