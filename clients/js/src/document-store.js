@@ -12,7 +12,7 @@ import { Caller } from "./present-user.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
 import { UpdateTurn, attributed } from "./update-turn.js";
-import { revive } from "./values.js";
+import { SERVER_TIME, formatValue, revive } from "./values.js";
 import { View } from "./view.js";
 import { warnOfQueryNotes } from "./warnings.js";
 import { documentChangesOf, typedChangesOf } from "./watch.js";
@@ -615,7 +615,9 @@ export class DocumentStore {
     if (typeof options?.if !== "string") {
       /** @type {unknown} */
       let value;
-      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(shown ?? "null"))), written, userChanges: this.#nodes.user?.changes });
+      // Until the answer arrives, a view shows the time of this device.
+      const predicted = () => (shown ?? "null").replaceAll(formatValue(SERVER_TIME), () => formatValue(new Date()));
+      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(predicted()))), written, userChanges: this.#nodes.user?.changes });
     }
     return written;
   }

@@ -6,7 +6,7 @@ export { formatDocument, parseDocument } from "./documents.js";
 export { Followed } from "./followed.js";
 export { DhlrsError, GiveUp } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
-export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
+export { Decimal, Float, SERVER_TIME, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
 
 /** @typedef {import("./document-store.js").Attachment} Attachment */
 /** @typedef {import("./lock.js").Lock} Lock */

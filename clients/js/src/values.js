@@ -18,7 +18,7 @@ const NOT_FINITE = new Map([["nan", NaN], ["inf", Infinity], ["-inf", -Infinity]
  * `structuredClone` keeps only own fields, so each value names its type in the field `$type`. The name is a RegExp, because a clone
  * keeps one and no document contains one: stored data cannot pose as a clone.
  */
-const MARKS = { decimal: /decimal/, float: /float/, timestamp: /timestamp/ };
+const MARKS = { decimal: /decimal/, float: /float/, timestamp: /timestamp/, serverTime: /server time/ };
 
 /** A decimal number. It keeps its digits, trailing zeros too. `<` and `>` compare it as a number, which has 15 exact digits. */
 export class Decimal {
@@ -159,6 +159,23 @@ export class Timestamp {
   }
 }
 
+class ServerTime {
+  constructor() {
+    seal(this, MARKS.serverTime);
+  }
+
+  toString() {
+    return "now";
+  }
+
+  toJSON() {
+    return { $dt: "now" };
+  }
+}
+
+/** In a write, stands for the time at which an owned or a strong store accepts it. It is read back as a `Timestamp`. */
+export const SERVER_TIME = new ServerTime();
+
 // The package `dhlrs-replica` has a copy of these classes. Each takes the values of the other.
 for (const [name, type] of Object.entries({ Decimal, Float, Timestamp })) {
   const brand = Symbol.for(`dhlrs.${name}`);
@@ -209,6 +226,7 @@ function restored(value) {
   if (mark.source === MARKS.decimal.source) return value instanceof Decimal ? value : new Decimal(value.text);
   if (mark.source === MARKS.float.source) return value instanceof Float ? value : new Float(value.value);
   if (mark.source === MARKS.timestamp.source) return value instanceof Timestamp ? value : new Timestamp(value.ns);
+  if (mark.source === MARKS.serverTime.source) return SERVER_TIME;
   return value;
 }
 
@@ -263,7 +281,7 @@ export function typeOf(value) {
   if (typeof value === "bigint" || Number.isSafeInteger(value)) return "int";
   if (typeof value === "number" || value instanceof Float) return "float";
   if (value instanceof Uint8Array) return "bytes";
-  if (value instanceof Timestamp || value instanceof Date) return "timestamp";
+  if (value instanceof Timestamp || value instanceof Date || value === SERVER_TIME) return "timestamp";
   if (value instanceof Decimal) return "decimal";
   if (Array.isArray(value)) return value.some((item) => Array.isArray(item) || typeOf(item) === "bag") ? "bag" : "list";
   const tag = Object.prototype.toString.call(value);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
-import { connect } from "../src/index.js";
+import { SERVER_TIME, Timestamp, connect } from "../src/index.js";
 import { TestNode, mockServer } from "./node.js";
 
 const node = new TestNode();
@@ -45,6 +45,21 @@ test("a view shows at once the value that a write gives the store", { timeout: 6
   }
   await connect(node.url).store("main").set("pets.tom", 1);
   await until(views[0], (value) => isDeepStrictEqual(value, { tom: 1 }));
+});
+
+test("a view shows a timestamp for the server's time, before and after the answer", { timeout: 60_000 }, async (t) => {
+  const store = connect(node.url).store("main");
+  const view = store.view("note");
+  t.after(view.subscribe(() => {}));
+  await until(view, (value) => value !== undefined);
+  const data = { text: '{"$dt":"now"}', own: { $dt: "now" } };
+  const written = store.set("note", structuredClone({ ...data, at: SERVER_TIME }));
+  const predicted = view.getSnapshot();
+  await written;
+  for (const { at, ...rest } of [predicted, await store.get("note")]) {
+    assert.ok(at instanceof Timestamp && Math.abs(at - Date.now()) < 60_000);
+    assert.deepEqual(rest, data);
+  }
 });
 
 test("a write disappears if it fails, or if it is undone before the stream shows it", { timeout: 60_000 }, async (t) => {

@@ -22,4 +22,4 @@ export { Connection, connect } from "./connection.js";
 export { formatDocument, parseDocument } from "./documents.js";
 export { DhlrsError, GiveUp } from "./errors.js";
 export { labelsOf, pathOf } from "./paths.js";
-export { Decimal, Float, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";
+export { Decimal, Float, SERVER_TIME, Timestamp, formatValue, parseValue, revive, typeOf } from "./values.js";

@@ -105,5 +105,14 @@ export class Timestamp {
     /** @param {string} hint */
     [Symbol.toPrimitive](hint: string): string | number;
 }
+/** In a write, stands for the time at which an owned or a strong store accepts it. It is read back as a `Timestamp`. */
+export const SERVER_TIME: ServerTime;
 export type Scalar = null | boolean | number | bigint | string | Uint8Array | Decimal | Float | Timestamp;
 export type Value = Scalar | Scalar[];
+declare class ServerTime {
+    toString(): string;
+    toJSON(): {
+        $dt: string;
+    };
+}
+export {};

@@ -39,6 +39,21 @@ impl Document {
     /// The document `null`.
     pub const NULL: Self = Self::Scalar(Value::Null);
 
+    /// Returns the marker that a store replaces with its time. No stored content reads as this marker.
+    #[must_use]
+    pub fn server_time() -> Self {
+        let mut members = Members::default();
+        members.typing.get_or_insert_default().form = Form::ServerTime;
+        Self::Object(members)
+    }
+
+    /// Whether the document is the marker [`server_time`](Self::server_time).
+    #[must_use]
+    pub fn is_server_time(&self) -> bool {
+        let is_marker = |typing: &Typing| typing.form == Form::ServerTime;
+        matches!(self, Self::Object(members) if members.typing.as_deref().is_some_and(is_marker))
+    }
+
     /// Returns the document that a reader sees in a bag node.
     #[must_use]
     pub fn of(node: BagNode<'_>) -> Self {

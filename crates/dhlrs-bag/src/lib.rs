@@ -117,7 +117,7 @@ pub use text::{Label, Name, Text};
 pub use timestamp::Timestamp;
 pub use tree::Tree;
 #[cfg(feature = "serde")]
-pub use typed::{TypedError, TypedErrorKind};
+pub use typed::{ServerTime, TypedError, TypedErrorKind};
 pub use value::{Bytes, LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
 pub use walk::{Rows, Visited, Walk, WalkPosition};
 

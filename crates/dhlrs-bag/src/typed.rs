@@ -11,9 +11,11 @@ mod keys;
 mod reader;
 mod refused;
 mod scalars;
+mod server_time;
 mod writer;
 
 pub use error::{TypedError, TypedErrorKind};
+pub use server_time::ServerTime;
 
 impl Tree {
     /// Deserializes the content at a path into a serde type. Returns `None` if nothing exists at the path.

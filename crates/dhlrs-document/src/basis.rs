@@ -13,6 +13,7 @@ use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::labels::UniqueLabels;
 use crate::planter::Style;
 use crate::seen::{Seen, pair};
+use crate::server_time::{refuse_in_copy, written};
 use crate::whole::is_whole_step;
 use crate::{Context, LabelSeed, sources};
 
@@ -70,6 +71,7 @@ impl StoredCopy {
         action: &Action,
         seed: LabelSeed<'_>,
     ) -> Result<Vec<GuardedEdit>, PlanError> {
+        written(action).map_or(Ok(()), refuse_in_copy)?;
         let mut edits = self.write(seed, None, |writer| match action {
             Action::Set(document, placement) => writer.set(&self.inner, document, placement),
             Action::Update(document) => writer.update(&self.inner, document),
@@ -203,6 +205,7 @@ impl Basis {
         value: &Document,
         rebase: RebaseText<'_>,
     ) -> Result<Document, PlanError> {
+        refuse_in_copy(value)?;
         base::merged(&self.copy.path, base, value, &self.seen, rebase)
     }
 
@@ -222,6 +225,7 @@ impl Basis {
         seed: LabelSeed<'_>,
         edits_max: usize,
     ) -> Result<Vec<GuardedEdit>, PlanError> {
+        refuse_in_copy(new)?;
         let copy = &self.copy;
         let seen = copy
             .node()

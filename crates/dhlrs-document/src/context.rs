@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use dhlrs_bag::NodeId;
+use dhlrs_bag::{NodeId, Timestamp};
 use dhlrs_blob::BlobId;
 use dhlrs_path::Path;
 
@@ -28,6 +28,8 @@ pub struct Context<'a> {
     /// Merges two edits of the text at a path, if its policy can.
     pub rebase_text: RebaseText<'a>,
     pub seed: LabelSeed<'a>,
+    /// The value for the marker of the server's time. `None`: the marker is refused.
+    pub server_time: Option<Timestamp>,
     /// Whether a bag node has a TTL. `None`: no bag node has one.
     pub has_ttl: Option<&'a dyn Fn(NodeId) -> bool>,
     /// Whether a draft of the replica writes the bag node at a path, which the tree lacks so far.
@@ -49,6 +51,7 @@ impl Default for Context<'_> {
             has_policy: &|_| false,
             rebase_text: &|_, _| None,
             seed: LabelSeed::default(),
+            server_time: None,
             has_ttl: None,
             is_drafted: &|_| false,
             has_file: &|_| false,

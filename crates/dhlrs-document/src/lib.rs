@@ -49,6 +49,7 @@ mod planted;
 mod planter;
 mod scalars;
 mod seen;
+mod server_time;
 mod whole;
 
 pub use basis::{Basis, StoredCopy};

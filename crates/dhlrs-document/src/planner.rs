@@ -22,6 +22,7 @@ use crate::labels::UniqueLabels;
 use crate::patch::patch;
 use crate::paths::{Place, Reach, check_label, check_merge, follow};
 use crate::planter::Style;
+use crate::server_time::with_time;
 use crate::whole::is_whole_step;
 use fork::Fork;
 use plain_set::{keep_type, replace_file, save_of_list};
@@ -230,7 +231,8 @@ impl<'a> Planner<'a, '_> {
             return Ok(());
         }
         if let Edit::Document { path, action } = &step.edit {
-            return self.document(path, action, step.precondition);
+            let action = with_time(action, self.style.context.server_time)?;
+            return self.document(path, &action, step.precondition);
         }
         if self.style.context.is_literal {
             self.plan.edits.push((self.step, Cow::Borrowed(step)));

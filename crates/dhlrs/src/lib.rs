@@ -135,7 +135,7 @@ pub use {dhlrs_feed as feed, dhlrs_wire as wire};
 
 pub use dhlrs_bag::{
     Attributes, Bag, Branch, Change, ChangeKind, Content, Decimal, Edit, GuardedEdit, Label, Name,
-    NodeId, Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
+    NodeId, Position, Precondition, ResolverRef, Row, ServerTime, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
 pub use dhlrs_json::{TestDocuments, TestRecords};

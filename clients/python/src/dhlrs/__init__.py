@@ -28,10 +28,11 @@ from ._records import (
     Row,
 )
 from ._steps import Step
-from ._values import BAG, Timestamp
+from ._values import BAG, SERVER_TIME, Timestamp
 
 __all__ = [
     "BAG",
+    "SERVER_TIME",
     "Appended",
     "AsyncConnection",
     "AsyncDocumentStore",

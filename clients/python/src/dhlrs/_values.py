@@ -28,6 +28,21 @@ BAG: Final = Bag.BAG
 """Stands for a bag in a row or a change, which do not have its content."""
 
 
+class ServerTime(enum.Enum):
+    """The type of `SERVER_TIME`."""
+
+    SERVER_TIME = enum.auto()
+
+    def __repr__(self) -> str:
+        return "SERVER_TIME"
+
+    __str__ = __repr__
+
+
+SERVER_TIME: Final = ServerTime.SERVER_TIME
+"""In a write, stands for the time at which an owned or a strong store accepts it."""
+
+
 class Timestamp(datetime):
     """A `datetime` in UTC that remembers its nanoseconds, so that it is written back unchanged.
 
@@ -118,6 +133,8 @@ def encode_scalar(value: object) -> Any:
         return {"$dec": f"{value:f}"}
     if isinstance(value, datetime):
         return {"$dt": _format_time(value)}
+    if value is SERVER_TIME:
+        return {"$dt": "now"}
     # A day has no time zone, so it is no instant. Its ISO text sorts as the days do.
     if isinstance(value, date):
         return value.isoformat()

@@ -12,7 +12,7 @@ use crate::formats::{
 
 impl Document {
     /// Parses a JSON document. An object with a type tag, such as `{"$dec":"1.50"}`, becomes a scalar of the tagged
-    /// type.
+    /// type. `{"$dt":"now"}` becomes the marker [`server_time`](Self::server_time).
     ///
     /// # Errors
     ///
@@ -63,6 +63,11 @@ impl Document {
             members.extend(Self::next(tokens, depth + 1)?.map(|member| (key, member)));
         }
         match &members[..] {
+            [(key, Self::Scalar(member))]
+                if key.as_str() == "$dt" && member.as_text() == Some("now") =>
+            {
+                Ok(Self::server_time())
+            }
             [(key, Self::Scalar(member))] if let Some(value) = typed_value(key, member)? => {
                 Ok(Self::Scalar(value))
             }

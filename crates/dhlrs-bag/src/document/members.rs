@@ -52,6 +52,8 @@ pub enum Form {
     Whole,
     /// The members are the elements of a tuple or an array.
     Tuple,
+    /// The object stands for the time of the store's node, and has no members.
+    ServerTime,
 }
 
 impl Members {
@@ -68,7 +70,7 @@ impl Members {
         self.typing.as_deref().is_none_or(|typing| {
             self.iter().all(|(key, member)| match typing.form {
                 Form::Variant => has(key, None),
-                Form::Whole | Form::Tuple => has(key, Some(member)),
+                Form::Whole | Form::Tuple | Form::ServerTime => has(key, Some(member)),
                 Form::Open | Form::Struct => !typing.tags.contains(key) || has(key, Some(member)),
             })
         })

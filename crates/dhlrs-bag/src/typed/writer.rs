@@ -8,6 +8,7 @@ use super::{
     TypedError, TypedErrorKind as Kind, Typings,
     keys::{KeyWriter, label},
     scalars::{DecimalWriter, IntWriter},
+    server_time::SERVER_TIME,
 };
 use crate::{
     BRANCH_NODES_MAX, Branch, BranchErrorKind, Content, Decimal, LIST_ITEMS_MAX, Label, List, Row,
@@ -318,6 +319,12 @@ impl<'a> Serializer for RowWriter<'a> {
             TIMESTAMP => {
                 let ns = value.serialize(IntWriter)?;
                 self.put(Timestamp::from_ns(ns))
+            }
+            SERVER_TIME if self.rows.is_marked => {
+                self.rows.open(self.at);
+                self.rows
+                    .note_typing(self.at, |typing| typing.form = Form::ServerTime);
+                Ok(())
             }
             DECIMAL => {
                 let (mantissa, scale) = value.serialize(DecimalWriter::default())?;

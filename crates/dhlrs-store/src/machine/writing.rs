@@ -1,6 +1,6 @@
 //! Runs an intent through the steps of a write. The intent may come from a request, a trigger or the store's own rules.
 
-use dhlrs_bag::{Edit, MsgId};
+use dhlrs_bag::{Edit, MsgId, Timestamp};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_document::{Context, LabelSeed};
 use dhlrs_policy::{PolicyBindings, rebase_text};
@@ -213,8 +213,10 @@ impl Store {
                 .filter_map(|event| self.changed_path(event));
             self.awaits_feed() && changed.any(|path| path.starts_with(item.as_str()))
         };
+        let is_replica = self.kind.replica().is_some();
         let context = Context {
-            is_replica: self.kind.replica().is_some(),
+            is_replica,
+            server_time: (!is_replica).then_some(Timestamp::from_ms(now.wall_ms)),
             is_batch: !intent.atomic,
             is_literal: intent.origin() == WriteOrigin::Forward
                 || intent.extras.contains(&Extra::Literal),

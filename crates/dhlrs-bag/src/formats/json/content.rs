@@ -124,6 +124,11 @@ pub fn typed_value(label: &str, member: &Value) -> Result<Option<Value>, FormatE
         )
     };
     let value = match label {
+        "$dt" if text == "now" => {
+            return Err(wrong(
+                "only the write of a document can have the server's time".to_owned(),
+            ));
+        }
         "$dt" => Value::Timestamp(
             text.parse()
                 .map_err(|why: crate::ValueError| wrong(why.to_string()))?,
