@@ -123,6 +123,26 @@ class Tokens(Case):
             self.assertIn(why, answer.json()["error"]["message"])
         self.assertEqual(self.http.get(f"{self.node.url}/v2/stores/main").status_code, 401)
 
+    def test_a_check_sees_the_subject_in_each_kind_of_write(self):
+        self.serve(more=("--check", 'main/users.{name}.*: $user == name and $label != "x"'))
+        ada = self.store(token())
+        for label, is_valid in [("y", True), ("x", False)]:
+            path = f"users.ada.{label}"
+            for write in [
+                lambda at: ada.set(at, {"n": 1}),
+                lambda at: ada.patch(at, {"n": 2}),
+                lambda at: ada.add(f"{at}.n", 1),
+                lambda at: ada.update(f"{at}.n", lambda _: 7),
+                lambda at: ada.append(f"{at}.log", dhlrs.SERVER_TIME),
+                lambda at: ada.attach(f"{at}.scan", b"text"),
+                lambda at: ada.transaction([dhlrs.Step.set(f"{at}.n", 8)]),
+            ]:
+                refusal = self.assertRaisesRegex(dhlrs.Error, "fails the check")
+                with contextlib.nullcontext() if is_valid else refusal:
+                    write(path)
+        with ada.lock("users.ada.door"):
+            self.assertIsInstance(ada.get("users.ada.y.log")[0], dhlrs.Timestamp)
+
     def test_a_subject_is_one_label(self):
         self.serve()
         self.store(OPERATOR).set("users.bo", {"diary": "private"})

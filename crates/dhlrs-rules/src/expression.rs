@@ -96,6 +96,11 @@ pub(crate) trait Scope {
     fn are_same(&self, _a: Field, _b: Field) -> Option<bool> {
         None
     }
+    /// Returns the type of a field that is a bag or a file. `None`: its value has the type.
+    #[inline]
+    fn type_of(&self, _field: Field) -> Option<&'static str> {
+        None
+    }
     /// Whether `<`, `<=`, `>` and `>=` read a numeric string beside a number as a number.
     #[inline]
     fn reads_numeric_texts(&self) -> bool {
@@ -149,6 +154,12 @@ impl Expression {
             // reference to such a fact.
             Self::Answer(_) => Value::Null,
             Self::Key(parts) => scope.key(parts),
+            Self::Call(Builtin::Type, arguments)
+                if let [Self::Field(field)] = &arguments[..]
+                    && let Some(name) = scope.type_of(*field) =>
+            {
+                name.into()
+            }
             Self::Call(function, arguments) => {
                 let values = all(arguments);
                 let result = function.call(&values);

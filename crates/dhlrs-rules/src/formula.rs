@@ -97,7 +97,7 @@ impl Formula {
         } else {
             Subject::Sort
         };
-        let (nodes, fields) = parse(text, arguments, subject)?;
+        let (nodes, fields) = parse(text, arguments, &[], subject)?;
         let (order, nodes) = match are_tests {
             true => (SortOrder::default(), nodes),
             false => SortOrder::split(nodes),
@@ -324,6 +324,15 @@ impl Scope for InRecord<'_> {
     }
 
     fn fault(&self) {}
+
+    fn type_of(&self, field: Field) -> Option<&'static str> {
+        let Formula { fields, steps, .. } = self.formula;
+        let field = Some(&fields[field.index as usize]).filter(|field| field.name != LABEL)?;
+        let node = field.path.node(self.record)?;
+        field.is_doubtful.set(node.value().is_none());
+        steps.set(steps.get() + node.len());
+        field.path.type_of(node)
+    }
 
     #[inline]
     fn observe(&self, operation: Operation<'_>) {

@@ -36,7 +36,7 @@ impl Functions {
     ///
     /// The function must always return equal results for equal arguments. When a fact changes, the engine calls the
     /// function again with the old values to find the results to retract. A built-in function with the same name takes
-    /// precedence, except `min`, `max`, `minute` and `fold`.
+    /// precedence, except `min`, `max`, `minute`, `fold` and `type`.
     #[must_use]
     pub fn pure(
         mut self,

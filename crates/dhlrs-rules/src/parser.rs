@@ -13,7 +13,15 @@ use crate::{
 };
 
 /// Reserved words, which cannot be names.
-const RESERVED: [&str; 7] = ["and", "or", "not", "in", "true", "false", "null"];
+pub(crate) const RESERVED: [&str; 7] = ["and", "or", "not", "in", "true", "false", "null"];
+
+/// Whether `{name}` can name a step of a pattern.
+pub(crate) fn is_step_name(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
 
 /// Parses the source into a syntax tree, with errors for the statements that were left out.
 pub(crate) fn parse(text: &str) -> Result<File, Vec<Mistake>> {

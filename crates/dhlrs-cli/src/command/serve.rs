@@ -95,7 +95,8 @@ pub struct ServeArgs {
     /// Refuses each write that leaves a matching record failing this formula, e.g. 'main/stock.*: count >= 0' (repeatable)
     ///
     /// The formula is a condition as in a query. `$old` is the record before the write, or null if it is new. A removal passes, unless
-    /// the formula uses `$removed`. The store must be owned or strong.
+    /// the formula uses `$removed`. `$user` is the caller, and a step `{name}` of the pattern gives its label to `name`. The store must
+    /// be owned or strong.
     #[arg(long, value_name = "STORE/PATTERN: FORMULA")]
     pub check: Vec<CheckOption>,
     /// How often a replica compares its state with its peers (anti-entropy)

@@ -27,10 +27,11 @@ impl FromStr for CheckOption {
         const HINT: &str = "write 'STORE/PATTERN: FORMULA', such as 'main/stock.*: count >= 0'";
         let wrong = |why: String| usage(text, why, HINT);
         // A label can contain a colon, so prefer one before a space.
-        let parts = text
-            .split_once("*:")
-            .map(|(bag, formula)| (&text[..=bag.len()], formula));
-        let parts = [text.split_once(": "), parts]
+        let after = |end: &str| {
+            let (bag, formula) = text.split_once(end)?;
+            Some((&text[..=bag.len()], formula))
+        };
+        let parts = [text.split_once(": "), after("*:"), after("}:")]
             .into_iter()
             .flatten()
             .min_by_key(|(records, _)| records.len());

@@ -151,6 +151,35 @@ fn at_each_member_only_a_key_for_the_whole_store_can_expire_a_required_field() {
 }
 
 #[test]
+fn each_member_passes_the_caller_and_the_marker_of_the_time_to_the_leader() {
+    let site = Site::new();
+    let key = site.world.dhlrs(&["key", "--identity", "ana"]).ok();
+    let lines = format!("{}=ana write shop\n", key.trim());
+    let check = "shop/posts.{id}: by == $user and at == now";
+    let members = ["a", "b", "c"].map(|file| {
+        site.world.file(file, &lines);
+        site.spawn(site.serve(&["--access", file, "--check", check]))
+    });
+    for member in &members {
+        let post = |by: &str| {
+            let post = format!(r#"{{"by":"{by}","at":{{"$dt":"now"}}}}"#);
+            site.dhlrs_at(
+                member,
+                &[
+                    "set",
+                    "//shop/posts.p",
+                    &post,
+                    "--type=json",
+                    "--identity=ana",
+                ],
+            )
+        };
+        post("key:ana").ok();
+        says(&post("ana"), 3, &["fails the check `posts.{id}: "]);
+    }
+}
+
+#[test]
 fn a_wrong_check_is_refused_with_its_remedy() {
     let world = World::new();
     world

@@ -119,7 +119,7 @@ fn a_member_keeps_its_name_on_a_host_with_another_name() {
 #[test]
 fn given_checks_replace_those_of_their_pattern_and_the_others_stay_until_they_are_dropped() {
     let world = World::new();
-    let checks = "--check 'main/stock.*: n >= 0' --check 'main/stock.*: n < 10' --check 'main/users.*: n == 1'";
+    let checks = "--check 'main/stock.*: n >= 0' --check 'main/stock.*: n < 10' --check 'main/users.{id}: n == len(id)'";
     serve(&world, checks).terminate();
     let accepts = |node: &Server, path, n| node.dhlrs(&world, &["set", path, "--", n]).code == 0;
 
@@ -130,10 +130,10 @@ fn given_checks_replace_those_of_their_pattern_and_the_others_stay_until_they_ar
     assert!(!accepts(&node, "//main/users.a.n", "2"));
 
     let ambiguous = run(&world, "dhlrs setup drop check");
-    assert!(ambiguous.fails(2).contains("main/users.*: n == 1"));
+    assert!(ambiguous.fails(2).contains("main/users.{id}: n == len(id)"));
     run(&world, "dhlrs setup drop check 'main/user.*'").fails(1);
-    let dropped = run(&world, "dhlrs setup drop check 'main/users.*'").ok();
-    assert_eq!(dropped, "check\tmain/users.*: n == 1\n");
+    let dropped = run(&world, "dhlrs setup drop check 'main/users.{id}'").ok();
+    assert_eq!(dropped, "check\tmain/users.{id}: n == len(id)\n");
     node.terminate();
     let node = serve(&world, "");
     assert!(accepts(&node, "//main/users.a.n", "2"));

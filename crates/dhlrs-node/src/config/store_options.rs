@@ -499,6 +499,7 @@ impl StoreOptions {
     /// [searches](crate::StoreHandle::search). Only owned and strong stores can have checks.
     ///
     /// `$old` is the record before the write, or null if it is new. A removal passes, unless the formula uses `$removed`.
+    /// `$user` is the caller, or null for this node's own writes. A step `{name}` of the pattern gives its label to `name`.
     /// A batch skips its edits of a failing record. See [`Error::is_failed_check`](crate::Error::is_failed_check).
     ///
     /// ```

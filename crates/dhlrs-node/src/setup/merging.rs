@@ -291,7 +291,7 @@ fn replica_parts(store: &str, options: &StoreOptions) -> Vec<Part> {
 fn other_parts(store: &str, options: &StoreOptions) -> impl Iterator<Item = Part> {
     let checks = options.checks.iter().map(|check| Part::Check {
         store: store.to_owned(),
-        pattern: check.pattern().to_string(),
+        pattern: check.pattern_text().to_owned(),
         formula: check.formula_text().to_owned(),
     });
     let forwards = options.forward_modes().zip(&options.outlets.records);

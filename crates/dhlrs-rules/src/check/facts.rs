@@ -6,6 +6,7 @@ use dhlrs_bag::Text;
 use dhlrs_path::{Path, Pattern, PatternStep, StoreName};
 
 use super::{Checked, Checker, Use, expressions::ZONE_NAMES, list};
+use crate::parser::is_step_name;
 use crate::{
     FIELDS_MAX, FactField, FactType, FieldKind, KEY_FIELDS_MAX, MistakeKind, Origin, Source,
     WORD_BYTES_MAX,
@@ -270,12 +271,7 @@ impl Checker<'_> {
                 texts.push(text);
                 continue;
             };
-            let is_name = name
-                .starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
-                && name
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-            if !is_name || !names.insert(name.to_owned()) {
+            if !is_step_name(name) || !names.insert(name.to_owned()) {
                 let message =
                     format_args!("`{{{name}}}` must be a valid, unique name, as in `{{well}}`");
                 return Err(syntax(&message));

@@ -5,14 +5,17 @@ use dhlrs_bag::{BagNode, Timestamp, Value, marks};
 use super::field_path::{FieldPath, as_stored_list};
 use super::strict::{FieldSource, Strict, Tests};
 use crate::Mistake;
-use crate::parser::formulas::{ATTRIBUTES, LABEL, OLD, REMOVED, Subject};
+use crate::parser::formulas::{ATTRIBUTES, LABEL, OLD, REMOVED, STEP, Subject, USER};
+use crate::parser::{RESERVED, is_step_name};
 
-/// A test of a record, which can refer to `$old` and `$removed`.
+/// A test of a record, which can refer to `$old`, `$removed`, `$user` and the steps of its path.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct RecordCheck {
     tests: Tests,
     paths: Vec<FieldPath>,
+    /// For each field that stands for a step, the number of steps between it and the record.
+    heights: Vec<Option<usize>>,
 }
 
 /// A record that a write has changed.
@@ -24,17 +27,35 @@ pub struct CheckedRecord<'a> {
     /// The record before the write. `None`: the record is new, or was moved in.
     pub old: Option<BagNode<'a>>,
     pub is_removed: bool,
+    /// The value of `$user`. `None`: the node itself writes.
+    pub user: Option<&'a str>,
 }
 
 impl RecordCheck {
+    /// `steps` has the name of each step of the pattern. It is empty for a step without a name.
+    ///
     /// # Errors
     ///
     /// The first mistake in the text.
-    pub fn parse(text: &str) -> Result<Self, Mistake> {
-        let tests = Tests::parse(text, Subject::Check)?;
+    pub fn parse(text: &str, steps: &[&str]) -> Result<Self, Mistake> {
+        let tests = Tests::parse(text, steps, Subject::Check)?;
+        let height = |field: &String| {
+            let name = field.strip_prefix(STEP)?;
+            steps.iter().rev().position(|step| *step == name)
+        };
+        let heights = tests.fields.iter().map(height).collect();
         let path = |name: &String| FieldPath::new(name.strip_prefix(OLD).unwrap_or(name));
         let paths = tests.fields.iter().map(path).collect();
-        Ok(Self { tests, paths })
+        Ok(Self {
+            tests,
+            paths,
+            heights,
+        })
+    }
+
+    /// Whether a formula can refer to a step by this name.
+    pub fn is_step_name(name: &str) -> bool {
+        is_step_name(name) && name != "now" && !RESERVED.contains(&name)
     }
 
     /// Whether the check also applies to the removal of a record.
@@ -42,14 +63,17 @@ impl RecordCheck {
         self.tests.fields.iter().any(|name| name == REMOVED)
     }
 
-    /// Whether the check restricts changes, and not only the stored record.
-    pub fn tests_changes(&self) -> bool {
-        self.tests_removals() || self.tests.fields.iter().any(|name| name.starts_with(OLD))
+    /// Whether the result depends on the caller.
+    pub fn tests_user(&self) -> bool {
+        self.tests.fields.iter().any(|name| name == USER)
     }
 
-    /// Whether the result can change while the record does not.
-    pub fn reads_clock(&self) -> bool {
-        self.tests.reads_clock()
+    /// Whether the result depends on the write, its caller or its time, and not only on the stored record.
+    pub fn tests_writes(&self) -> bool {
+        self.tests_removals()
+            || self.tests_user()
+            || self.tests.reads_clock()
+            || self.tests.fields.iter().any(|name| name.starts_with(OLD))
     }
 
     /// # Errors
@@ -88,6 +112,12 @@ impl<'a> StoredFields<'a> {
         let record = match name {
             LABEL => return Content::Scalar(self.checked.record.label().as_str().into()),
             REMOVED => return Content::Scalar(self.checked.is_removed.into()),
+            USER => return Content::Scalar(self.checked.user.map_or(Value::Null, Value::from)),
+            _ if let Some(height) = self.check.heights[field] => {
+                let step = (0..height).try_fold(self.checked.record, |node, _| node.parent());
+                let label = step.map(|step| Value::from(step.label().as_str()));
+                return Content::Scalar(label.unwrap_or_default());
+            }
             ATTRIBUTES => {
                 return Content::Scalar(Value::Int(count_attributes(self.checked.record)));
             }
@@ -125,9 +155,18 @@ impl FieldSource for StoredFields<'_> {
             LABEL => "$label".to_owned(),
             REMOVED => "$removed".to_owned(),
             ATTRIBUTES => "$attributes".to_owned(),
+            USER => "$user".to_owned(),
             "" => "$value".to_owned(),
             OLD => "$old".to_owned(),
+            name if let Some(step) = name.strip_prefix(STEP) => step.to_owned(),
             name => name.replacen(OLD, "$old.", 1),
+        }
+    }
+
+    fn type_of(&self, field: usize) -> Option<&'static str> {
+        match self.content(field) {
+            Content::Scalar(_) => None,
+            Content::Marker(node) | Content::Bag(node) => self.check.paths[field].type_of(node),
         }
     }
 

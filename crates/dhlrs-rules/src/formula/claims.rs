@@ -20,7 +20,7 @@ impl ClaimCondition {
     ///
     /// The first mistake in the text.
     pub fn parse(text: &str) -> Result<Self, Mistake> {
-        let tests = Tests::parse(text, Subject::Claims)?;
+        let tests = Tests::parse(text, &[], Subject::Claims)?;
         if tests.reads_clock() {
             let message = "a condition on claims cannot use `now`, because it is evaluated only once for each token";
             return Err(Mistake::new(MistakeKind::Name, text, 0, message));

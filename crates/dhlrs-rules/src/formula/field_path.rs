@@ -28,6 +28,17 @@ impl FieldPath {
         self.steps.iter().try_fold(record, marks::child)
     }
 
+    /// Returns the type that a document shows for a field that is a bag or a file. `None`: the field is neither.
+    pub(super) fn type_of(&self, node: BagNode<'_>) -> Option<&'static str> {
+        if self.attribute.is_some() {
+            return None;
+        }
+        if node.value().is_some() {
+            return marks::file_hash(node).map(|_| "file");
+        }
+        Some(marks::items(node).map_or("object", |_| "list"))
+    }
+
     /// Returns the field if it is an item of a list of scalars. `value_of` reads the list.
     pub(super) fn scalar_item<'a>(
         &self,

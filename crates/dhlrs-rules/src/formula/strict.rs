@@ -17,8 +17,8 @@ pub(super) struct Tests {
 }
 
 impl Tests {
-    pub(super) fn parse(text: &str, subject: Subject) -> Result<Self, Mistake> {
-        let (nodes, fields) = parse(text, &Attributes::new(), subject)?;
+    pub(super) fn parse(text: &str, steps: &[&str], subject: Subject) -> Result<Self, Mistake> {
+        let (nodes, fields) = parse(text, &Attributes::new(), steps, subject)?;
         Ok(Self {
             all: Expression::All(check::formulas::check(
                 text,
@@ -44,6 +44,10 @@ pub(super) trait FieldSource {
     fn spelling(&self, field: usize) -> String;
     /// See [`Scope::are_same`].
     fn are_same(&self, _fields: [usize; 2]) -> Option<bool> {
+        None
+    }
+    /// See [`Scope::type_of`].
+    fn type_of(&self, _field: usize) -> Option<&'static str> {
         None
     }
 }
@@ -120,6 +124,10 @@ impl<S: FieldSource> Scope for Strict<S> {
             ),
             None => mismatch.to_string(),
         });
+    }
+
+    fn type_of(&self, field: Field) -> Option<&'static str> {
+        self.source.type_of(field.index as usize)
     }
 
     fn are_same(&self, a: Field, b: Field) -> Option<bool> {

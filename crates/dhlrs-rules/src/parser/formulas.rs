@@ -16,6 +16,10 @@ pub(crate) const LABEL: &str = "#";
 pub(crate) const REMOVED: &str = "#removed";
 /// The name of the pseudo-field `$attributes`.
 pub(crate) const ATTRIBUTES: &str = "#attributes";
+/// The name of the pseudo-field `$user`.
+pub(crate) const USER: &str = "#user";
+/// The prefix of the pseudo-field for each `{name}` in the pattern of a check.
+pub(crate) const STEP: &str = "#step:";
 /// The prefix of the names of the fields of `$old`. No path within a record begins with it.
 pub(crate) const OLD: &str = "#old:";
 /// The maximum size in bytes of a formula's text.
@@ -33,6 +37,8 @@ pub(crate) enum Subject {
 pub(super) struct Record<'a> {
     subject: Subject,
     arguments: &'a Attributes,
+    /// The names that stand for steps of the record's path.
+    steps: &'a [&'a str],
     fields: BTreeSet<String>,
 }
 
@@ -40,6 +46,7 @@ pub(super) struct Record<'a> {
 pub(crate) fn parse(
     text: &str,
     arguments: &Attributes,
+    steps: &[&str],
     subject: Subject,
 ) -> Parsed<(Vec<Node>, BTreeSet<String>)> {
     if text.len() > FORMULA_BYTES_MAX {
@@ -51,6 +58,7 @@ pub(crate) fn parse(
     let record = Some(Record {
         subject,
         arguments,
+        steps,
         fields: BTreeSet::new(),
     });
     let mut parser = Parser {
@@ -88,7 +96,10 @@ impl Parser<'_> {
     pub(super) fn of_record(&mut self) -> Parsed<Option<Tree>> {
         let (
             &Some(Record {
-                arguments, subject, ..
+                arguments,
+                steps,
+                subject,
+                ..
             }),
             word,
         ) = (&self.record, self.spelling(0))
@@ -104,6 +115,7 @@ impl Parser<'_> {
                 .map(|name| arguments.get(name).cloned()),
         );
         self.skip();
+        let is_step = steps.contains(&word) && !self.is_sign(0, "(");
         let mut prefix = "";
         let field = match (word, argument) {
             (_, Some(_)) if subject == Subject::Claims => {
@@ -112,6 +124,11 @@ impl Parser<'_> {
                     format_args!("`{word}` is not a claim; write its name without `$`"),
                 );
             }
+            _ if is_step => {
+                prefix = STEP;
+                word.to_owned()
+            }
+            ("$user", _) if subject == Subject::Check => USER.to_owned(),
             ("$removed", _) if subject == Subject::Check => REMOVED.to_owned(),
             ("$attributes", _) if subject == Subject::Check => ATTRIBUTES.to_owned(),
             ("$old", _) if subject == Subject::Check => {
@@ -133,7 +150,7 @@ impl Parser<'_> {
                     at,
                     format_args!(
                         "a check has no `{word}`; the available variables are `$value`, `$label`, `$old`, \
-                         `$removed` and `$attributes`"
+                         `$removed`, `$attributes` and `$user`. Write a `{{name}}` of the pattern without `$`"
                     ),
                 );
             }
@@ -151,8 +168,8 @@ impl Parser<'_> {
             path.steps()
                 .all(|step| matches!(step, Step::Label(_) | Step::Index(_)))
         };
-        let is_path =
-            subject != Subject::Claims && !matches!(word, "$label" | "$removed" | "$attributes");
+        let is_path = subject != Subject::Claims
+            && !matches!(word, "$label" | "$removed" | "$attributes" | "$user");
         if is_path && !Path::parse(&field).is_ok_and(is_within) {
             return self.wrong(at, "expected a path within a record; write labels, `#0` or `?attribute`, as in field(\"items.#0\")");
         }

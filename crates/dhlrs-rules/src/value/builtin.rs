@@ -26,6 +26,7 @@ pub(crate) enum Builtin {
     Convert(FieldKind),
     OrElse,
     Choose,
+    Type,
 }
 
 /// The parameters and the result type of a function.
@@ -62,7 +63,7 @@ const fn part(name: &'static str, part: Part, result: FieldKind) -> Signature {
     }
 }
 
-const SIGNATURES: [Signature; 27] = [
+const SIGNATURES: [Signature; 28] = [
     signature("len", Builtin::Len, &[Any], Int),
     signature("lower", Builtin::Lower, &[T], T),
     signature("upper", Builtin::Upper, &[T], T),
@@ -95,6 +96,7 @@ const SIGNATURES: [Signature; 27] = [
     signature("time", Builtin::Convert(Time), &[Any], Time),
     signature("or_else", Builtin::OrElse, &[Any, Any], Any),
     signature("choose", Builtin::Choose, &[Bool, Any, Any], Any),
+    signature("type", Builtin::Type, &[Any], T),
 ];
 
 impl Builtin {
@@ -175,6 +177,7 @@ impl Builtin {
             Self::OrElse => value(0).clone(),
             Self::Choose if *value(0) == Value::Bool(true) => value(1).clone(),
             Self::Choose => value(2).clone(),
+            Self::Type => value(0).type_name().into(),
         })
     }
 }
@@ -245,6 +248,8 @@ mod tests {
         gives("int", &["x".into()], Value::Null);
         gives("or_else", &[Value::Null, 2.into()], 2);
         gives("choose", &[Value::Null, 1.into(), 2.into()], 2);
+        gives("type", &[at.into()], "timestamp");
+        gives("type", &[Value::Null], "null");
         gives("upper", &[Value::Int(1)], Value::Null);
     }
 

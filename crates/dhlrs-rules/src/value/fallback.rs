@@ -13,14 +13,16 @@ pub(crate) enum Fallback {
     Max,
     Minute,
     Fold,
+    Type,
 }
 
 impl Fallback {
-    pub(crate) const ALL: [(&str, Self); 4] = [
+    pub(crate) const ALL: [(&str, Self); 5] = [
         ("min", Self::Min),
         ("max", Self::Max),
         ("minute", Self::Minute),
         ("fold", Self::Fold),
+        ("type", Self::Type),
     ];
 
     pub(crate) fn find(name: &str) -> Option<Self> {
@@ -40,6 +42,8 @@ impl Fallback {
             (Self::Minute, _) => Err("a timestamp, and optionally a time zone"),
             (Self::Fold, [text]) if text.meets(FieldKind::Text) => Ok(()),
             (Self::Fold, _) => Err("one text"),
+            (Self::Type, [_]) => Ok(()),
+            (Self::Type, _) => Err("one value"),
             (_, [first, _, ..]) if kinds.iter().all(|kind| kind.meets(*first)) => Ok(()),
             _ => Err("two or more values of one type; to aggregate facts, write `from … take`"),
         }
@@ -51,6 +55,7 @@ impl Fallback {
             Self::Max => extreme(arguments, Ordering::Greater).unwrap_or_default(),
             Self::Minute => Builtin::Part(Part::Minute).call(arguments),
             Self::Fold => Builtin::Fold.call(arguments),
+            Self::Type => Builtin::Type.call(arguments),
         }
     }
 }

@@ -33,6 +33,19 @@ fn without(id: &str) -> Changes {
 }
 
 #[test]
+fn type_tells_equal_numbers_apart_unless_the_program_has_that_function() {
+    let text = r#"fact Pipe(size, flow) at "s/pipes.*"
+                  fact Kind(flow, name) key flow
+                  rule "r" when p: Pipe() then emit Kind(flow: p.flow, name: type(p.size))"#;
+    let mut pipes = reasoner(text);
+    follows(&mut pipes, pipe("a", 2, 1), &["Kind.1 int"]);
+    follows(&mut pipes, pipe("a", 2.0, 1), &["Kind.1 float"]);
+    let functions = Functions::new().pure("type", |_| "own".into());
+    let mut pipes = Reasoner::new(Rules::parse(text).unwrap(), functions).unwrap();
+    follows(&mut pipes, pipe("a", 2, 1), &["Kind.1 own"]);
+}
+
+#[test]
 fn equal_numbers_are_one_group_in_a_spelling_of_its_facts() {
     let mut pipes = reasoner(
         r#"fact Pipe(size, flow) at "s/pipes.*"

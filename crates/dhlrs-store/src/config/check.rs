@@ -16,6 +16,8 @@ use crate::error::{StoreError, StoreErrorKind};
 pub struct Check {
     // Invariant: the pattern has at least one step, no `**` and no query, so all records have one depth.
     pattern: Pattern,
+    /// The pattern as it was declared. `pattern` has `*` in place of each `{name}`.
+    pattern_text: String,
     /// The numbers of the pattern, each with the depth of its bag. In a list, a number is a position.
     numbers: Vec<(usize, String)>,
     text: String,
@@ -38,13 +40,36 @@ impl Check {
                 "a check needs a pattern of records without `**` or `?`, such as `orders.*`, not `{pattern}`"
             )));
         }
+        let mut names = Vec::new();
+        let mut texts = Vec::new();
+        for step in parsed.step_texts() {
+            if !step.contains(['{', '}']) {
+                names.push("");
+                texts.push(step);
+                continue;
+            }
+            let name = step
+                .strip_prefix('{')
+                .and_then(|rest| rest.strip_suffix('}'));
+            let name = name.filter(|name| RecordCheck::is_step_name(name) && !names.contains(name));
+            names.push(name.ok_or_else(|| {
+                wrong(format!(
+                    "in `{pattern}`: a step with braces must be a valid, unique name, as in `{{guest}}`, not `{step}`"
+                ))
+            })?);
+            texts.push("*");
+        }
+        let records = texts.join(".");
+        let records =
+            Pattern::parse(&records).map_err(|cause| wrong(format!("in `{pattern}`: {cause}")))?;
         let text = formula.trim();
-        let formula =
-            RecordCheck::parse(text).map_err(|mistake| wrong(format!("formula:{mistake}")))?;
+        let formula = RecordCheck::parse(text, &names)
+            .map_err(|mistake| wrong(format!("formula:{mistake}")))?;
         let steps = parsed.step_texts().map(str::to_owned).enumerate();
         Ok(Self {
             numbers: steps.filter(|(_, step)| marks::is_number(step)).collect(),
-            pattern: parsed,
+            pattern: records,
+            pattern_text: parsed.to_string(),
             text: text.to_owned(),
             formula: Arc::new(formula),
         })
@@ -53,6 +78,12 @@ impl Check {
     #[must_use]
     pub const fn pattern(&self) -> &Pattern {
         &self.pattern
+    }
+
+    /// Returns the pattern with its `{name}` steps.
+    #[must_use]
+    pub fn pattern_text(&self) -> &str {
+        &self.pattern_text
     }
 
     #[must_use]
@@ -193,7 +224,7 @@ impl Check {
 
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.pattern, self.text)
+        write!(f, "{}: {}", self.pattern_text, self.text)
     }
 }
 

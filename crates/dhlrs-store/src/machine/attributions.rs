@@ -102,6 +102,7 @@ impl Store {
     ) -> Option<Origin> {
         let has_files = self.state.attributions.source.is_some();
         let Kind::Replicated(own) = &mut self.kind else {
+            self.state.checks.principal.clone_from(&principal);
             self.state.attributions.principal = principal;
             return None;
         };
@@ -114,6 +115,7 @@ impl Store {
     }
 
     pub(super) fn end_attribution(&mut self, origin: Option<Origin>) {
+        self.state.checks.principal = None;
         let attributions = &mut self.state.attributions;
         attributions.principal = None;
         if let Some(origin) = origin

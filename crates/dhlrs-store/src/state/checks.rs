@@ -1,9 +1,11 @@
 //! The checks of a store, and the refusals that no caller has seen.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{Problem, ProblemKind, REFUSED_PATHS_MAX, Refusal};
+use dhlrs_wire::access::{Principal, PrincipalKind};
+use dhlrs_wire::{Attribution, Problem, ProblemKind, REFUSED_PATHS_MAX, Refusal};
 
 use crate::config::check::Check;
 use crate::durable::session::SessionId;
@@ -15,6 +17,8 @@ const REPORTED_MS: u64 = 24 * 3_600_000;
 pub(crate) struct Checks {
     pub(crate) list: Vec<Check>,
     pub(crate) writer: CheckedWriter,
+    /// The caller of the write that is being executed. `None`: the node itself writes.
+    pub(crate) principal: Option<Arc<Principal>>,
     unseen: Option<Unseen>,
     /// The last refused records of forwards, each with its session and the text of its path.
     forwarded: VecDeque<(SessionId, String, Refusal)>,
@@ -39,6 +43,20 @@ struct Unseen {
 }
 
 impl Checks {
+    /// Returns the value of `$user`: the subject of a JWT, or `KIND:NAME` as in the history. A subject that has the second
+    /// form gets its kind too, so callers of two kinds never share a value.
+    pub(crate) fn user(&self) -> Option<String> {
+        let principal = self.principal.as_deref()?;
+        let is_kind = |word| PrincipalKind::ALL.iter().any(|kind| kind.as_str() == word);
+        let name = principal.name();
+        if principal.kind() == PrincipalKind::Jwt
+            && !name.split_once(':').is_some_and(|(word, _)| is_kind(word))
+        {
+            return Some(name.to_owned());
+        }
+        Attribution::new(Some(principal), None).principal
+    }
+
     /// Records that a check has refused a record of a forward, whose later messages may be in flight already.
     pub(crate) fn note_forwarded(&mut self, session: SessionId, record: &str, refusal: &Refusal) {
         if self.earlier_refusal(session, record).is_none() {

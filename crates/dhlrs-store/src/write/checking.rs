@@ -27,6 +27,13 @@ const ATTEMPTS_MAX: usize = 8;
 
 type Accepted = (Ordered, Decided);
 
+/// The values of `now` and `$user` for one write.
+#[derive(Clone, Copy)]
+struct Occasion<'a> {
+    now: Timestamp,
+    user: Option<&'a str>,
+}
+
 /// Applies a write by calling `order`, so that every changed record passes its checks.
 pub(crate) fn order_checked(
     state: &mut State,
@@ -38,11 +45,11 @@ pub(crate) fn order_checked(
         return order(state, intent);
     }
     let before = state.head.bag.snapshot();
-    let time = Timestamp::from_ns(
-        i64::try_from(now.wall_ms)
-            .unwrap_or(i64::MAX)
-            .saturating_mul(1_000_000),
-    );
+    let user = state.checks.user();
+    let occasion = Occasion {
+        now: Timestamp::from_ms(now.wall_ms),
+        user: user.as_deref(),
+    };
     let mut rest: Option<Intent> = None;
     let mut refusals = BTreeMap::new();
     let mut skipped = 0;
@@ -55,10 +62,11 @@ pub(crate) fn order_checked(
             [&before, &state.head.bag],
             intent,
             &ordered.changes,
-            time,
+            occasion,
         );
         let first = failures.refusals.values().next().cloned();
-        let Some(first) = first.or_else(|| deadlines::test(state, &before, &ordered, time).err())
+        let Some(first) =
+            first.or_else(|| deadlines::test(state, &before, &ordered, occasion).err())
         else {
             ordered.skip(
                 skipped,
@@ -113,7 +121,7 @@ impl Failures {
         trees: [&Tree; 2],
         intent: &Intent,
         changes: &[Change],
-        now: Timestamp,
+        occasion: Occasion<'_>,
     ) -> Self {
         // Every way in reserves this reason for callers that may write the whole store.
         let is_restore = WritePurpose::of(intent.reason.as_deref()) == WritePurpose::QuietRestore;
@@ -121,10 +129,10 @@ impl Failures {
         for check in checks
             .list
             .iter()
-            .filter(|check| !(is_restore && check.formula.tests_changes()))
+            .filter(|check| !(is_restore && check.formula.tests_writes()))
         {
             for (text, path) in check.touched(trees, changes) {
-                let result = test_record(check, trees, &path, now)
+                let result = test_record(check, trees, &path, occasion)
                     .and_then(|()| refuse_part(checks, trees, intent, &path));
                 if let Err(refusal) = result {
                     refusals.entry(text).or_insert(refusal);
@@ -248,7 +256,7 @@ fn test_record(
     check: &Check,
     [before, after]: [&Tree; 2],
     path: &Path<'_>,
-    now: Timestamp,
+    Occasion { now, user }: Occasion<'_>,
 ) -> Result<(), Refusal> {
     let (mut old_items, mut new_items) = (None, None);
     let news = check.records_at(after, path, &mut new_items);
@@ -281,11 +289,13 @@ fn test_record(
             record,
             old,
             is_removed: true,
+            user,
         });
         let change = new.map(|record| CheckedRecord {
             record,
             old: old.filter(|_| !is_moved_in),
             is_removed: false,
+            user,
         });
         for checked in removal.into_iter().chain(change) {
             let result = check.formula.holds(checked, now);

@@ -1,5 +1,6 @@
 //! Checks: each changed record passes, and a refused write changes nothing.
 
+mod callers;
 mod law;
 
 use dhlrs_bag::document::{Action, Document};

@@ -246,6 +246,19 @@ impl<'a> AccessScope<'a> {
 }
 
 impl PrincipalKind {
+    /// All kinds. A check must know them, so that no subject of a JWT reads as a caller of another kind.
+    pub const ALL: [Self; 9] = [
+        Self::Key,
+        Self::Token,
+        Self::Jwt,
+        Self::Allowed,
+        Self::Admin,
+        Self::Own,
+        Self::Loopback,
+        Self::Dialled,
+        Self::Anonymous,
+    ];
+
     /// Returns the name of this kind in logs and in JSON.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

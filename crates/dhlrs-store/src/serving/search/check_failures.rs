@@ -22,9 +22,7 @@ pub(crate) struct FailingRecords {
 impl FailingRecords {
     /// Leaves out the checks that apply only at the moment of a write.
     pub(crate) fn new(checks: &[Check], tree: &Tree) -> Self {
-        let lasting = checks
-            .iter()
-            .filter(|check| !check.formula.tests_changes() && !check.formula.reads_clock());
+        let lasting = checks.iter().filter(|check| !check.formula.tests_writes());
         let mut failing = Self {
             by_check: lasting
                 .map(|check| (check.clone(), BTreeSet::new()))
@@ -87,6 +85,7 @@ fn fails(check: &Check, tree: &Tree, path: &Path<'_>) -> bool {
                 record,
                 old: None,
                 is_removed: false,
+                user: None,
             };
             check.formula.holds(checked, Timestamp::from_ns(0)) != Ok(true)
         })

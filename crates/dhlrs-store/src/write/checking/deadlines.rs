@@ -1,9 +1,11 @@
-//! Expiry always passes. So a caller with scopes may set only a deadline whose expiry would pass now.
+//! Expiry always passes. So a caller with scopes may set only a deadline whose expiry would pass now. For a
+//! check with `$user`, this applies to every caller.
 
-use dhlrs_bag::{Bag, Op, Timestamp, Tree};
+use dhlrs_bag::{Bag, Op, Tree};
 use dhlrs_wire::{Refusal, RefusalCause};
 
-use super::test_record;
+use super::{Occasion, test_record};
+use crate::config::check::Check;
 use crate::state::State;
 use crate::state::checks::CheckedWriter;
 use crate::write::order::Ordered;
@@ -13,9 +15,14 @@ pub(super) fn test(
     state: &State,
     before: &Tree,
     ordered: &Ordered,
-    now: Timestamp,
+    occasion: Occasion<'_>,
 ) -> Result<(), Refusal> {
-    if state.checks.writer != CheckedWriter::Scoped {
+    let applies = |check: &&Check| {
+        state.checks.writer == CheckedWriter::Scoped
+            || occasion.user.is_some() && check.formula.tests_user()
+    };
+    let checks = state.checks.list.iter().filter(applies);
+    if ordered.deadlines.is_empty() || checks.clone().next().is_none() {
         return Ok(());
     }
     let tree: &Tree = &state.head.bag;
@@ -34,7 +41,7 @@ pub(super) fn test(
             let message = format!("{path} cannot have this TTL, because then {why}");
             Refusal::new(why.kind(), message).with_cause(RefusalCause::FailedCheck)
         };
-        for check in &state.checks.list {
+        for check in checks.clone() {
             // The bag may get further records before it expires.
             if check.formula.tests_removals() && check.is_above_records(tree, &path) {
                 return Err(refused(Refusal::failed_check(
@@ -46,7 +53,7 @@ pub(super) fn test(
             for record in check.touched([tree, &expired], &changes).values() {
                 // A new record can have a lifetime, even if callers may not remove it.
                 if before.stored_node(record).is_some() || expired.stored_node(record).is_some() {
-                    test_record(check, [tree, &expired], record, now).map_err(refused)?;
+                    test_record(check, [tree, &expired], record, occasion).map_err(refused)?;
                 }
             }
         }
