@@ -30,7 +30,7 @@ class Orders(unittest.TestCase):
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         self.keep = stack.enter_context
-        files = FILES | {"tokens": f"{WORKER} write main\n"}
+        files = FILES | {"tokens": f"{WORKER} name=worker write main\n"}
         self.node = self.keep(Node("--config", "diner.toml", files=files))
         self.owner = self.keep(dhlrs.connect(self.node.url, token=WORKER)).store("main")
         self.owner.set("menu.soup", {"price": Decimal("4.50"), "stock": 25})
@@ -76,7 +76,7 @@ class Orders(unittest.TestCase):
     def test_guests_write_only_requests_and_cooks_only_move_the_status_forward(self):
         guest, cook = self.user("ana"), self.user("ben", roles=["cook"])
         valid = {"dish": "soup", "count": 1}
-        for change in [{"count": -1}, {"count": 1.5}, {"count": "1"}, {"dish": 3}, {"price": 0}]:
+        for change in [{"count": -1}, {"count": 2.0}, {"count": "1"}, {"dish": 3}, {"price": 0}]:
             self.refuses("check_failed", guest.set, "requests.ana.r1", valid | change)
         self.refuses("check_failed", guest.set, "requests.ana", "junk" * 9)
         self.refuses("denied", guest.set, "menu.soup.price", 0)
@@ -94,6 +94,10 @@ class Orders(unittest.TestCase):
         self.refuses("check_failed", cook.set, "orders.ana.r1.total", 0)
         self.refuses("check_failed", cook.remove, "orders.ana.r1")
         self.refuses("check_failed", cook.expire, "orders.ana", 1)
+        self.refuses("check_failed", cook.set, "orders.ana.r1.at", dhlrs.SERVER_TIME)
+        invented = valid | {"status": "new", "total": 0, "at": dhlrs.SERVER_TIME}
+        for user in [cook, self.user("token:worker", roles=["cook"])]:
+            self.refuses("check_failed", user.set, "orders.ben.r1", invented)
         cook.set("orders.ana.r1.status", "served")
         self.refuses("check_failed", cook.set, "orders.ana.r1.status", "new")
         self.assertEqual(guest.get("orders.ana.r1.status"), "served")

@@ -14,7 +14,7 @@ const cases = readdirSync(new URL("cases", FOLDER)).sort().flatMap((file) => rea
 export const setup = read("node.json");
 
 /** Returns `{ result }` or `{ kind, message }`. A page gets this function as text, so it uses nothing else of this module. */
-export function execute(store, { op, path, value, gives, ...options }, Decimal) {
+export function execute(store, { op, path, value, gives, ...options }, Decimal, serverTime) {
   const verbs = {
     get: () => store.get(path),
     get_at: () => store.get(path, { at: value }),
@@ -24,6 +24,7 @@ export function execute(store, { op, path, value, gives, ...options }, Decimal) 
     restore: () => store.restoreRecord(path),
     dismiss: () => store.dismissRecords(path),
     set_decimal: () => store.set(path, new Decimal(value)),
+    set_time: () => store.set(path, { ...value, at: serverTime }),
     update: () => store.update(path, () => value),
     patch: () => store.patch(path, value),
     append: async () => (await store.append(path, value, options)).label,

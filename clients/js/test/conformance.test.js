@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { Decimal, connect } from "../src/index.js";
+import { Decimal, SERVER_TIME, connect } from "../src/index.js";
 import { execute, passes, setup } from "./conformance.js";
 import { hasNginx, startNginx } from "./nginx.js";
 import { TestNode, fetchesOf } from "./node.js";
@@ -38,5 +38,5 @@ async function run(t, urlOf) {
   node.listenUrl = `ws://127.0.0.1:${await freePort()}`;
   await node.start("--peer", node.listenUrl);
   const connection = connect(await urlOf(node), { token: TOKEN });
-  for (const store of setup.stores) await passes(t, store, (name, call) => execute(connection.store(name), call, Decimal));
+  for (const store of setup.stores) await passes(t, store, (name, call) => execute(connection.store(name), call, Decimal, SERVER_TIME));
 }

@@ -30,6 +30,7 @@ def execute(store, op, path=None, value=None, gives=None, **options):
         "restore": lambda: store.restore_record(path),
         "dismiss": lambda: store.dismiss_records(path),
         "set_decimal": lambda: store.set(path, Decimal(value)),
+        "set_time": lambda: store.set(path, value | {"at": dhlrs.SERVER_TIME}),
         "update": lambda: store.update(path, lambda _: value),
         "patch": lambda: store.patch(path, value),
         "append": lambda: store.append(path, value, **options).label,

@@ -54,6 +54,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     let gives_fact = step.option("gives").is_some();
     match step.op {
         Op::Part | Op::Meet => unreachable!("the suite does this"),
+        Op::SetTime => set(&step.timed()),
         Op::SetDecimal => set(&step.decimal()),
         Op::SetValue => ask(
             &Vec::from_iter(

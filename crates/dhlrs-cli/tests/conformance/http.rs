@@ -69,6 +69,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::SetValue | Op::Import | Op::Export | Op::Sync | Op::Part | Op::Meet => {
             unreachable!("HTTP has no such call")
         }
+        Op::SetTime => ask("PUT", "", &step.timed()),
         Op::SetDecimal => ask("PUT", "", &step.decimal()),
         Op::Append if gives_fact => ask("POST", "", &value),
         Op::Query if gives_fact => ask("GET", "args=%7B%7D", ""),

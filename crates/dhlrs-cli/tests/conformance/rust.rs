@@ -4,7 +4,9 @@ use std::io::Cursor;
 use std::time::Duration;
 
 use dhlrs::files::{Export, Import, OutputFormat};
-use dhlrs::{Content, Decimal, Edit, Error, Node, Note, Position, StoreHandle, WriteOutcome};
+use dhlrs::{
+    Content, Decimal, Edit, Error, Node, Note, Position, ServerTime, StoreHandle, WriteOutcome,
+};
 use dhlrs_bag::{GuardedEdit, Label, Precondition};
 use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
@@ -49,6 +51,14 @@ fn all_cases_pass() {
                 })
         },
     );
+}
+
+/// The value of `set_time`.
+#[derive(serde::Serialize)]
+struct Timed<'a> {
+    #[serde(flatten)]
+    fields: &'a Json,
+    at: ServerTime,
 }
 
 async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
@@ -102,6 +112,13 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             .await
             .map(written),
         Op::Set => store.set_from(path, value).outcome().await.map(written),
+        Op::SetTime => {
+            let timed = Timed {
+                fields: value,
+                at: ServerTime,
+            };
+            store.set_from(path, &timed).await.map(done)
+        }
         Op::SetDecimal => store
             .set(path, text(value).parse::<Decimal>().unwrap())
             .await

@@ -54,6 +54,7 @@ pub(crate) enum Op {
     Lock,
     HoursLeft,
     SetDecimal,
+    SetTime,
     SetValue,
     Import,
     Export,
@@ -105,6 +106,13 @@ impl Step {
     /// The value of `set_decimal` as a document.
     pub(crate) fn decimal(&self) -> String {
         json!({"$dec": self.value}).to_string()
+    }
+
+    /// The value of `set_time` as a document.
+    pub(crate) fn timed(&self) -> String {
+        let mut document = self.value.clone();
+        document["at"] = json!({"$dt": "now"});
+        document.to_string()
     }
 
     /// The argument of `expire` as a word.
