@@ -158,7 +158,8 @@ fn each_write_of_a_document_can_have_the_time_of_the_store() {
             .into(),
     ] {
         bench.pass_ms(5);
-        assert!(bench.write(vec![edit]).unwrap().changed);
+        let before = bench.revision();
+        assert_ne!(bench.write(vec![edit]).unwrap().revision, before);
     }
     let now = Timestamp::from_ms(bench.now.wall_ms);
     let list = Edit::set_from(path("times"), &[ServerTime; 2]).unwrap();
