@@ -174,7 +174,7 @@ fn each_member_passes_the_caller_and_the_marker_of_the_time_to_the_leader() {
                 ],
             )
         };
-        post("key:ana").ok();
+        post("key:ana/main").ok();
         says(&post("ana"), 3, &["fails the check `posts.{id}: "]);
     }
 }
