@@ -1,7 +1,7 @@
 // The drafts that wait for the user's decision, each beside the present state of its record.
 
 import { element, find, showEach } from "./dom.js";
-import { bylineOf, placeOf, textOf } from "./format.js";
+import { answerOf, bylineOf, placeOf, textOf } from "./format.js";
 
 /** @import { Replica, UnsentRecord } from "./dhlrs/index.js" */
 
@@ -30,6 +30,3 @@ function differenceOf(present, drafted) {
   const changed = Object.keys({ ...present, ...drafted }).filter((name) => textOf(present[name]) !== textOf(drafted[name]));
   return changed.map((name) => `${name}: ${answerOf(present[name])} → ${answerOf(drafted[name])}`).join("\n");
 }
-
-/** @param {any} value */
-const answerOf = (value) => textOf(value?.$file ? value.$file.name : value) || "(empty)";

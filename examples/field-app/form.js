@@ -1,31 +1,48 @@
-// The survey form, for a new record or an existing one. Its input survives a reload: a phone may unload the page for its camera.
+// The survey form, for a new record or an existing one. A save is one write, and replaces no answer that the form has not shown.
 
-import { attempt, button, find, showError } from "./dom.js";
-import { placeOf, textOf } from "./format.js";
+import { formatDocument, pathOf } from "./dhlrs/index.js";
+import { attempt, button, element, find, showError } from "./dom.js";
+import { answerOf, nameOf, placeOf, textOf } from "./format.js";
+import { claimKept, keep, keepPhoto, keptPhoto } from "./kept.js";
 import { thumbnailOf } from "./photos.js";
 
 /** @import { Replica } from "./dhlrs/index.js" */
 /** @typedef {Record<string, string>} Answers */
+/** @typedef {File | null | undefined} Photo `null` removes the stored photo, and `undefined` leaves it. */
+
+/**
+ * @typedef {object} Subject The record of the form.
+ * @property {string} path A new record gets it before its first save, so that a second save cannot add it twice.
+ * @property {any} [base] The stored record, as the form has shown it. `undefined`: the record is new.
+ * @property {Answers} before The texts of the inputs for `base`.
+ * @property {string[]} [clashes] The fields in which a save replaces the change of another team.
+ * @property {boolean} [isGone] Whether another team has removed the record.
+ */
 
 const FIELDS = ["place", "water", "people", "notes"];
-/** The key of the answers in `localStorage`, and of the photo in the cache of this name. */
-const KEPT = "field-form";
 
 const form = find("#survey");
-/** @type {{ path: string, before: Answers, base?: object, isPartial?: boolean } | undefined} `base`: the stored answers. `isPartial`: the record has lost its team and time. */
-let edited;
-/** @type {File | undefined} */
+/** @type {Replica} */
+let field;
+/** @type {Subject} */
+let subject;
+/** @type {Photo} */
 let photo;
 
-/** @type {(field: Replica, team: string) => Promise<void>} */
-export async function setUpForm(field, team) {
-  await restore().catch(showError);
-  form.oninput = keep;
+/** @type {(replica: Replica, user: string, team: string) => Promise<void>} */
+export async function setUpForm(replica, user, team) {
+  field = replica;
+  subject = subjectOf();
+  await restore(user).catch(showError);
+  show();
+  form.oninput = noteChange;
   form.photo.onchange = () => form.photo.files[0] && whileLocked(() => choosePhoto(form.photo.files[0]));
   find("#clear").onclick = () => mayDiscard() && whileLocked(() => begin());
+  find("#remove").onclick = () => confirm(`Remove ${placeOf(subject.base)} for all teams?`) && whileLocked(remove);
   form.onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    void whileLocked(() => save(field, team));
+    // Another tab may have joined as another user.
+    void whileLocked(async () => ((await field.status()).name === user ? save(team) : location.reload()));
   };
 }
 
@@ -37,97 +54,143 @@ export async function edit(path, record) {
   form.place.focus();
 }
 
-/** @type {(field: Replica, team: string) => Promise<void>} */
-async function save(field, team) {
-  // If another team has removed the record meanwhile, the input becomes a new one.
-  if (edited && (await field.get(edited.path)) === undefined) edited = undefined;
-  // Only the changed fields, so that another team's changes of the others stay.
-  const changed = Object.entries(entered()).filter(([name, text]) => text !== edited?.before[name]);
-  const values = Object.fromEntries(changed.map(([name, text]) => [name, name === "people" ? Number(text) : text]));
-  const whole = { ...values, team, time: new Date() };
-  if (edited) await saveChanges(field, edited, edited.isPartial ? whole : values);
-  const path = edited?.path ?? (await field.append("surveys", whole, { keyed: true })).path;
-  // If the photo fails, a second try does not make a second record.
-  edited = { path, before: entered(), base: { ...edited?.base, ...values } };
-  keep();
-  if (photo) await field.attach(`${path}.photo`, photo, { name: photo.name });
-  await field.add("visits", 1);
+/** The unsaved input, for an export. `null`: there is none. */
+export async function unfinishedForm() {
+  if (!isChanged()) return null;
+  const file = photo && { name: photo.name, type: photo.type, content: new Uint8Array(await photo.arrayBuffer()) };
+  return { path: subject.path, answers: entered(), photo: file };
+}
+
+/** @param {string} team */
+async function save(team) {
+  const { path, base, isGone } = subject;
+  const answers = Object.entries(changedAnswers()).map(([name, text]) => [name, name === "people" ? Number(text) : text]);
+  // The photo is stored first, so its refusal leaves no record without it.
+  const record = { team, time: new Date(), ...base, ...Object.fromEntries(answers), photo: await uploadPhoto() };
+  try {
+    if (isGone) await field.set(path, record, { if: "missing" });
+    // With `base`, only the differences are written, and another team's changes of the other fields stay.
+    else if (base) await field.set(path, record, { base });
+    else await field.transaction([{ op: "set", path, value: record, if: "missing" }, { op: "add", path: "visits", value: 1 }]);
+  } catch (/** @type {any} */ error) {
+    if (error.kind !== "precondition_failed") throw error;
+    rebase(await field.get(path));
+    throw new Error("Not saved: the record has changed meanwhile. Check the form.", { cause: error });
+  }
   await begin();
 }
 
-/** @type {(field: Replica, record: NonNullable<typeof edited>, values: object) => Promise<void>} After a refusal, the input stays. */
-async function saveChanges(field, record, values) {
-  try {
-    await field.set(record.path, { ...record.base, ...values }, { base: record.base ?? {} });
-  } catch (/** @type {any} */ error) {
-    if (error.kind !== "precondition_failed") throw error;
-    const before = Object(record.base);
-    const stored = (record.base = answersOf((await field.get(record.path)) ?? {}));
-    keep();
-    const others = FIELDS.filter((name) => name in values && stored[name] !== before[name]).map((name) => `the ${name} to “${textOf(stored[name])}”`);
-    throw new Error(`Another team has changed ${others.join(", ") || "this record"}. Save again to keep your input.`, { cause: error });
-  }
+/** Returns the record's field `photo`. */
+async function uploadPhoto() {
+  if (photo !== undefined) return photo ? field.upload(photo) : undefined;
+  const stored = subject.base?.photo;
+  if (!subject.isGone || !stored?.$file) return stored;
+  // A write cannot name the file of a removed record.
+  return field.upload(await field.fetchFile(stored.$file), { name: stored.$file.name, type: stored.$file.type });
 }
 
-/** @param {Record<string, unknown>} record */
-const answersOf = (record) => Object.fromEntries(FIELDS.filter((name) => name in record).map((name) => [name, record[name]]));
+async function remove() {
+  const stored = await field.read(subject.path);
+  if (stored && formatDocument(Object(stored.value)) !== formatDocument(subject.base)) {
+    rebase(stored.value);
+    throw new Error("Not removed: the record has changed meanwhile. Check the form.");
+  }
+  if (stored) await field.remove(subject.path, { if: stored.revision });
+  await begin();
+}
+
+/** @param {any} stored Becomes the base. The form shows all of it: in the untouched inputs, and beside the changed ones. */
+function rebase(stored) {
+  const { path, base } = subject;
+  if (stored === undefined) {
+    subject = { ...subject, clashes: [], isGone: true };
+  } else {
+    const own = changedAnswers();
+    subject = subjectOf(path, Object(stored));
+    fill({ ...subject.before, ...own });
+    const changed = [...Object.keys(changedAnswers()), ...(photo === undefined ? [] : ["photo"])];
+    subject.clashes = changed.filter((name) => textOf(stored?.[name]) !== textOf(base?.[name]));
+  }
+  show();
+  find("#meanwhile").scrollIntoView({ block: "nearest" });
+}
 
 /** @type {(path?: string, record?: any) => Promise<void>} Without a record, the form is empty. */
-async function begin(path, record = {}) {
-  fill(record);
-  edited = path ? { path, before: entered(), base: answersOf(record), isPartial: !record.time } : undefined;
+async function begin(path, record) {
+  subject = subjectOf(path, record);
   await choosePhoto(undefined);
 }
 
-/** @param {File | undefined} file */
-async function choosePhoto(file) {
-  [photo, form.photo.value] = [file, ""];
-  keep();
-  try {
-    await caches.delete(KEPT);
-    if (file) await (await caches.open(KEPT)).put(KEPT, new Response(file));
-  } finally {
-    show();
-  }
+/** @type {(path?: string, base?: any) => Subject} It fills the inputs, which may not be able to hold the stored values exactly. */
+function subjectOf(path = pathOf(["surveys", crypto.randomUUID()]), base = undefined) {
+  fill(base ?? {});
+  return { path, base, before: entered() };
 }
 
-/** A full storage must not stop a save. */
-function keep() {
+/** @param {Photo} file */
+async function choosePhoto(file) {
+  photo = file;
+  form.photo.value = "";
+  await keepPhoto(file).finally(show);
+}
+
+/** @param {string} user */
+async function restore(user) {
+  const kept = await claimKept(user);
+  if (!kept) return;
+  subject = kept.subject;
+  fill(kept.answers);
+  photo = typeof kept.photoName === "string" ? await keptPhoto(kept.photoName) : kept.photoName;
+}
+
+function noteChange() {
+  // A phone that may no longer write still shows its unfinished form.
+  form.classList.toggle("writes", !isChanged());
   try {
-    localStorage.setItem(KEPT, JSON.stringify({ answers: entered(), edited, photoName: photo?.name }));
+    keep(isChanged() || subject.base ? { subject, answers: entered(), photoName: photo && photo.name } : null);
   } catch (error) {
+    // A full storage must not stop a save.
     showError(error);
   }
 }
 
-async function restore() {
-  const kept = JSON.parse(localStorage.getItem(KEPT) ?? "{}");
-  fill(kept.answers ?? {});
-  edited = kept.edited;
-  const content = kept.photoName && (await (await caches.match(KEPT, { cacheName: KEPT }))?.blob());
-  // A copy in memory, because the cache's file ends with its entry.
-  if (content) photo = new File([await content.arrayBuffer()], kept.photoName, { type: content.type });
-  show();
+function show() {
+  const { base, isGone } = subject;
+  noteChange();
+  find("#survey h2").textContent = base ? `Edit ${placeOf(base)}` : "New record";
+  find("#save").textContent = isGone ? "Restore the record" : base ? "Save changes" : "Save";
+  find("#clear").textContent = base ? "Cancel" : "Clear";
+  find("#remove").hidden = !base || isGone;
+  find("#meanwhile").replaceChildren(...otherChanges());
+  showPhoto();
 }
 
-function show() {
-  const file = photo;
-  find("#survey h2").textContent = edited ? `Edit ${placeOf(edited.before)}` : "New record";
-  find("#save").textContent = edited ? "Save changes" : "Save";
-  find("#clear").textContent = edited ? "Cancel" : "Clear";
-  find("#choose").hidden = Boolean(file);
-  find("#chosen").replaceChildren(...(file ? [thumbnailOf(async () => file, "Chosen photo"), file.name, button("Remove", () => choosePhoto(undefined))] : []));
+/** The changes of other teams that the next save would undo. */
+function otherChanges() {
+  const { base, clashes = [], isGone } = subject;
+  if (isGone) return [element("p", {}, "Another team has removed this record. You can restore it with your input.")];
+  const rows = clashes.map((name) => element("div", { className: "other" },
+    base[name]?.$file ? thumbnailOf(() => field.fetchFile(base[name].$file), "Photo of the other team") : "",
+    element("p", {}, `Another team has changed the ${nameOf(name)} to “${answerOf(base[name])}”.`)));
+  return rows.length > 0 ? [...rows, element("small", {}, "Save again to replace this with your input.")] : [];
+}
+
+function showPhoto() {
+  const chosen = photo;
+  const stored = chosen === undefined && subject.base?.photo?.$file;
+  /** @type {(thumbnail: HTMLElement, name: unknown, next: Photo) => (HTMLElement | string)[]} */
+  const rowOf = (thumbnail, name, next) => [thumbnail, textOf(name), button("Remove", () => choosePhoto(next), { ariaLabel: "Remove the photo" })];
+  const row = chosen ? rowOf(thumbnailOf(async () => chosen, "Chosen photo"), chosen.name, undefined)
+    : stored ? rowOf(thumbnailOf(() => field.fetchFile(stored), "Saved photo"), stored.name ?? "", null) : [];
+  find("#chosen").replaceChildren(...row);
+  find("#choose").hidden = Boolean(chosen);
+  find("#choose span").textContent = stored ? "Replace the photo" : "Add a photo";
 }
 
 /** @param {Record<string, unknown>} record */
 function fill(record) {
   form.reset();
   for (const name of FIELDS) form[name].value = textOf(record[name]);
-}
-
-function mayDiscard() {
-  const isChanged = photo || FIELDS.some((name) => form[name].value !== (edited?.before[name] ?? ""));
-  return !isChanged || confirm("Discard the unsaved input of the form?");
 }
 
 /** @param {() => unknown} action */
@@ -139,3 +202,9 @@ async function whileLocked(action) {
 
 /** @returns {Answers} */
 const entered = () => Object.fromEntries(FIELDS.map((name) => [name, form[name].value]));
+
+const changedAnswers = () => Object.fromEntries(Object.entries(entered()).filter(([name, text]) => text !== subject.before[name]));
+
+const isChanged = () => photo !== undefined || Object.keys(changedAnswers()).length > 0;
+
+const mayDiscard = () => !isChanged() || confirm("Discard the unsaved input of the form?");

@@ -2,19 +2,27 @@
 
 import { formatDocument } from "./dhlrs/index.js";
 
+const NAMES = new Map([["water", "water supply"], ["people", "number of people"]]);
+
 const times = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
 
 /** @param {unknown} value */
 export const textOf = (value = "") => (typeof value === "string" ? value : formatDocument(value));
 
+/** @param {any} value A file shows as its name. */
+export const answerOf = (value) => textOf(value?.$file ? value.$file.name : value) || "(empty)";
+
+/** @param {string} field */
+export const nameOf = (field) => NAMES.get(field) ?? field;
+
 /** @type {(count: number, noun: string) => string} */
 export const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
+/** @type {(value: any) => number} The time in ms since 1970. 0: the value is no time. */
+export const msOf = (value) => new Date(typeof value?.toDate === "function" ? value.toDate() : textOf(value)).getTime() || 0;
+
 /** @type {(value: any) => string} Empty if the value is no time. */
-export function timeOf(value) {
-  const time = new Date(typeof value?.toDate === "function" ? value.toDate() : textOf(value));
-  return Number.isNaN(time.getTime()) ? "" : times.format(time);
-}
+export const timeOf = (value) => (msOf(value) ? times.format(msOf(value)) : "");
 
 /** @param {string} key */
 export const shortKeyOf = (key) => key.slice(0, 8);

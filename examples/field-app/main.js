@@ -5,6 +5,7 @@ import { openReplica } from "./dhlrs/index.js";
 import { attempt, find, showError } from "./dom.js";
 import { setUpForm } from "./form.js";
 import { shortKeyOf } from "./format.js";
+import { installForOffline } from "./offline.js";
 import { retryThumbnails } from "./photos.js";
 import { RECORDS, showRecords } from "./records.js";
 import { setUpActions, showStatus } from "./status.js";
@@ -26,6 +27,7 @@ find("#join").onsubmit = (/** @type {any} */ event) => {
 };
 find("#skip").onclick = () => location.replace(location.pathname);
 find("#viewer").onclick = () => find("#viewer").close();
+find("#disputes").onclick = () => Object.assign(find("#conflicts"), { open: true }).scrollIntoView();
 await attempt(run);
 
 async function run() {
@@ -36,22 +38,24 @@ async function run() {
     throw error;
   });
   history.replaceState(null, "", location.pathname);
-  void attempt(async () => (await navigator.serviceWorker.getRegistration()) ?? navigator.serviceWorker.register("worker.js"));
-  const [team] = (await field.status()).name.split("/");
+  void attempt(installForOffline);
+  const { name: user } = await field.status();
+  const [team] = user.split("/");
   find("#team").textContent = team;
-  await setUpForm(field, team);
+  await setUpForm(field, user, team);
   setUpActions(field);
   find("#more").onclick = () => {
     limit += PAGE_RECORDS;
-    void attempt(() => show(field, team));
+    void attempt(() => show(field, user, team));
   };
   find("main").hidden = false;
   setInterval(() => document.body.dataset.link === "up" && retryThumbnails(), PHOTO_RETRY_MS);
-  for await (const failure of field.live(() => show(field, team).catch((error) => error))) if (failure) showError(failure);
+  for await (const failure of field.live(() => show(field, user, team).catch((error) => error))) if (failure) showError(failure);
 }
 
-/** @type {(field: Replica, team: string) => Promise<void>} */
-async function show(field, team) {
+/** @type {(field: Replica, user: string, team: string) => Promise<void>} */
+async function show(field, user, team) {
+  if ((await field.status()).name !== user) return location.reload();
   await introduce(field, team).catch(showError);
   const [status, unsent, disputed] = await Promise.all([field.status(), field.unsentRecords(RECORDS), showConflicts(field)]);
   await Promise.all([showStatus(field, status, unsent), showRecords(field, unsent, disputed, limit)]);

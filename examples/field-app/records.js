@@ -2,7 +2,7 @@
 
 import { button, element, find, showEach } from "./dom.js";
 import { edit } from "./form.js";
-import { counted, placeOf, textOf, timeOf } from "./format.js";
+import { counted, msOf, placeOf, textOf, timeOf } from "./format.js";
 import { thumbnailOf } from "./photos.js";
 
 /** @import { Replica, UnsentRecord } from "./dhlrs/index.js" */
@@ -13,7 +13,7 @@ export const RECORDS = "surveys.*";
 export async function showRecords(field, unsent, disputed, limit) {
   const query = { sort: "time", desc: true, count: true, limit };
   const [{ rows, count, more }, visits] = await Promise.all([field.query(RECORDS, query), field.get("visits")]);
-  const own = unsent.filter(({ record }) => record !== null).reverse();
+  const own = unsent.filter(({ record }) => record !== null).sort((a, b) => msOf(b.record.time) - msOf(a.record.time));
   const paths = new Set(own.map(({ path }) => path));
   const items = [
     ...own.map(({ path, record, draft }) => ({ path, record, mark: draft ? "draft" : "unsent" })),

@@ -1,7 +1,9 @@
 // The state of the link, and the notices that ask the user to act.
 
+import { formatDocument } from "./dhlrs/index.js";
 import { button, element, find, showEach } from "./dom.js";
 import { showDrafts } from "./drafts.js";
+import { unfinishedForm } from "./form.js";
 import { counted } from "./format.js";
 import { RECORDS } from "./records.js";
 
@@ -46,11 +48,13 @@ export async function showStatus(field, status, unsent) {
 export function setUpActions(field) {
   /** @type {(question: string, action: () => unknown) => () => unknown} */
   const ifConfirmed = (question, action) => () => confirm(question) && action();
-  const exportOld = () => download(field.oldCopy(), "old");
+  const exportOld = async () => download(await field.oldCopy().exportUnsent(RECORDS), "old");
   const exportUnsent = async () => {
     // Until the old copy is compared with the base, both copies can have unsent records.
     if ((await field.status()).returning) await exportOld();
-    await download(field, "unsent");
+    const [file, form] = await Promise.all([field.exportUnsent(RECORDS), unfinishedForm()]);
+    // The file is one JSON object, and may be too large to parse here.
+    download(new Blob([`{"form":${formatDocument(form)},\n`, file.slice(1)], { type: file.type }), "unsent");
   };
   const freeSpace = ifConfirmed(
     "Delete the sent photos from this phone? If the server is restored, photos newer than its backup are lost for good.",
@@ -81,9 +85,9 @@ function progressOf({ returning, allSent, cutOff, drafts }, unsent) {
   return allSent ? "all sent" : drafts > 0 ? "drafts wait" : "sync pending";
 }
 
-/** @type {(copy: Replica, name: string) => Promise<void>} */
-async function download(copy, name) {
-  const href = URL.createObjectURL(await copy.exportUnsent(RECORDS));
+/** @type {(file: Blob, name: string) => void} */
+function download(file, name) {
+  const href = URL.createObjectURL(file);
   element("a", { href, download: `${name}-${find("#team").textContent}.json` }).click();
   setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_URL_MS);
 }

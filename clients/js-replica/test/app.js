@@ -13,8 +13,11 @@ export async function app(phone) {
   await page.goto(phone.link);
   await shows(page, "#status", /Connected · all sent/);
   await page.evaluate(() => navigator.serviceWorker.ready);
+  await page.locator("#online-only").waitFor({ state: "hidden" });
   return phone.open(page);
 }
+
+export const contentAt = async (base, path) => Buffer.from(await (await base.field.fetch(path)).arrayBuffer());
 
 export const itemOf = (page, place) => page.getByRole("listitem").filter({ hasText: place });
 

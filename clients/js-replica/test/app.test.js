@@ -6,10 +6,8 @@ import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { app, drawnPhoto, enter, exported, itemOf, joinAgain, press, save } from "./app.js";
+import { app, contentAt, drawnPhoto, enter, exported, itemOf, joinAgain, press, save } from "./app.js";
 import { Base, call, eventually, nextMark, shows } from "./field.js";
-
-const contentAt = async (base, path) => Buffer.from(await (await base.field.fetch(path)).arrayBuffer());
 
 /** Both phones have a record, and go offline. */
 async function setOut(base) {
@@ -29,7 +27,7 @@ async function setOut(base) {
     await page.reload();
     await shows(page, "#status", /Offline · 2 unsent records/);
     await eventually(async () => assert.equal(await page.locator("mark").count(), 2));
-    assert.deepEqual((await call(await phones[at].open(page), "status")).unsent, { changes: 5, attachments: 1 });
+    assert.deepEqual((await call(await phones[at].open(page), "status")).unsent, { changes: 2, attachments: 1 });
   }
   return { phones, pages, photos };
 }
@@ -37,7 +35,7 @@ async function setOut(base) {
 async function hasAll(base, photos) {
   const { rows } = await base.field.query("surveys.*", { sort: "place", desc: true });
   assert.deepEqual(rows.map(({ value }) => value.place), ["School", "North well", "Clinic"]);
-  assert.equal(await base.field.get("visits"), 5);
+  assert.equal(await base.field.get("visits"), 3);
   for (const [at, { path }] of [rows[0], rows[2]].entries()) {
     assert.ok(photos[at].equals(await contentAt(base, `${path}.photo`)));
   }

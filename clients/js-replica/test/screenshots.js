@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { launch, newTab } from "../../../crates/dhlrs-http/tests/page/browser.js";
-import { app, drawnPhoto, enter, joinAgain, save } from "./app.js";
+import { app, drawnPhoto, enter, joinAgain, press, save } from "./app.js";
 import { Base, call, shows, TOKEN } from "./field.js";
 
 const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 900 } };
@@ -18,7 +18,10 @@ async function shoot(page, name) {
     await page.setViewportSize(viewport);
     await page.evaluate(() => (scrollTo(0, 0), document.querySelector("#node > :last-child")?.scrollIntoView(false)));
     await sleep(SETTLE_MS);
-    await page.screenshot({ path: join(process.argv[2], `${name}-${size}.png`) });
+    for (const [colorScheme, suffix] of [["dark", "-dark"], ["light", ""]]) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: join(process.argv[2], `${name}-${size}${suffix}.png`) });
+    }
   }
 }
 
@@ -36,6 +39,12 @@ test("screenshots", async (t) => {
   await save(ben, { place: "School", water: "scarce", people: 120, ...(await photo(110)) });
   await base.meets(anna, ben);
   await shoot(anna, "app-online");
+  await enter(anna, { of: "School", people: 125, ...(await photo(10)) });
+  await save(ben, { of: "School", people: 130, ...(await photo(100)) });
+  await base.meets(ben, anna);
+  await press(anna, "Save changes");
+  await shoot(anna, "app-refused");
+  await press(anna, "Cancel");
 
   for (const phone of phones) phone.goOffline();
   await save(anna, { of: "North well", notes: "Do not drink: it smells of diesel.", ...(await photo(45)) });
@@ -59,6 +68,7 @@ test("screenshots", async (t) => {
     await shoot(inspector, `inspector-${name}`);
   }
 
+  await enter(ben, { of: "Clinic", people: 70 });
   await base.run("revoke", "//field", (await call(ben, "status")).key);
   await phones[1].goOnline();
   await shows(ben, "#status", /Cut off/);
