@@ -1,33 +1,11 @@
-// `examples/board` in Chromium. With `DHLRS_SCREENSHOTS`, that folder gets pictures of it.
+// `examples/board` in Chromium.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { test } from "node:test";
 
-import { eventually, launch, shows } from "../../../crates/dhlrs-http/tests/page/browser.js";
-import { freePort } from "../../js/test/ports.js";
-
-const START = fileURLToPath(new URL("../../../examples/board/start.js", import.meta.url));
-const DESKTOP = { viewport: { width: 1200, height: 600 } };
-const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true, colorScheme: "dark" };
-
-const folder = mkdtempSync(join(tmpdir(), "dhlrs-board-"));
-const exceptions = [];
-let browser, ports, kill;
-before(async () => {
-  browser = await launch();
-  ports = [await freePort(), await freePort()];
-  await start();
-});
-after(async () => {
-  await Promise.all([browser?.close(), kill?.()]);
-  rmSync(folder, { recursive: true, force: true });
-});
+import {
+  DESKTOP, PHONE, add, browser, card, column, enter, eventually, exceptions, has, hasPhoto, kill, photo, picture, shows, signIn, start, statuses, swipe,
+} from "./rig.js";
 
 test("two users edit a board through a restart, and a third sees none of it", async () => {
   const ana = await signIn("ana", DESKTOP);
@@ -73,11 +51,12 @@ test("two users edit a board through a restart, and a third sees none of it", as
 
   const cleo = await signIn("cleo", DESKTOP);
   await shows(cleo, "#home", /Your boards/);
-  assert.deepEqual(await cleo.evaluate(async () => (await (await fetch("/me")).json()).invitations), []);
+  const invitations = () => new Promise((resolve) => (new EventSource("/invitations").onmessage = ({ data, target }) => resolve(data, target.close())));
+  assert.equal(await cleo.evaluate(invitations), "[]");
   await cleo.goto(ana.url());
   await shows(cleo, "#problem", /private/);
   assert.doesNotMatch(await cleo.content(), /Garden/);
-  await has(cleo, [], [], []);
+  await has(cleo);
   const board = `boards.ana.${new URL(ana.url()).searchParams.get("board")}`;
   const paths = [board, `${board}.doing.*`, "boards.ana", "boards.*", "accounts", "sessions"];
   assert.deepEqual(await statuses(cleo, paths), [403, 403, 403, 403, 403, 403]);
@@ -131,70 +110,3 @@ test("a board with an impossible label is private like any other", async () => {
     assert.equal(JSON.parse(Buffer.from(token.split(".")[1], "base64url")).guest, undefined);
   }
 });
-
-/** Runs the command of the README. `kill` then ends both of its processes at once. */
-async function start() {
-  const env = { ...process.env, DHLRS_IDENTITY: join(folder, "identity"), BOARD_DATA: folder, BOARD_PORT: ports[0], BOARD_NODE_PORT: ports[1] };
-  const child = spawn(process.execPath, [START], { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
-  const closed = once(child, "close");
-  child.stderr.pipe(process.stderr);
-  kill = () => {
-    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, "SIGKILL");
-    return closed;
-  };
-  assert.match(String(await Promise.race([once(child.stdout, "data"), closed])), /The board is at/);
-}
-
-async function signIn(name, device, context) {
-  const page = await (context?.newPage() ?? browser.newPage(device));
-  page.on("pageerror", (error) => exceptions.push(error.stack));
-  await page.goto(`http://127.0.0.1:${ports[0]}`);
-  await page.getByLabel("Name", { exact: true }).fill(name);
-  await enter(page.getByLabel("Password"), `the password of ${name}`);
-  return page;
-}
-
-const column = (page, name) => page.getByRole("region", { name });
-const card = (page, index) => page.locator(".card").nth(index);
-const enter = (input, text) => input.fill(text).then(() => input.press("Enter"));
-const add = (page, name, text) => enter(column(page, name).getByLabel("Add a card"), text);
-const hasPhoto = (page) => page.waitForFunction(() => document.querySelector("img:not([hidden])")?.naturalWidth === 600);
-
-function has(page, ...columns) {
-  const texts = (all) => all.map((column) => [...column.querySelectorAll("textarea")].map((text) => text.value));
-  return eventually(async () => assert.deepEqual(await page.locator(".column").evaluateAll(texts), columns));
-}
-
-async function swipe(page, from, to) {
-  const session = await page.context().newCDPSession(page);
-  const [start, end] = (await Promise.all([from.boundingBox(), to.boundingBox()])).map(({ x, y }) => ({ x: x + 16, y: y + 16 }));
-  for (const [type, ...touchPoints] of [["touchStart", start], ["touchMove", end], ["touchEnd"]]) {
-    await session.send("Input.dispatchTouchEvent", { type, touchPoints });
-  }
-}
-
-/** Reads paths with a new token of the page's user. */
-async function statuses(page, paths) {
-  const token = await page.evaluate(async () => (await fetch(`/token${location.search}`)).json());
-  const options = { method: "HEAD", headers: { Authorization: `Bearer ${token}` } };
-  return Promise.all(paths.map(async (path) => (await fetch(`http://127.0.0.1:${ports[1]}/v2/stores/main/${path}`, options)).status));
-}
-
-async function photo(page) {
-  const url = await page.evaluate(() => {
-    const canvas = Object.assign(document.createElement("canvas"), { width: 600, height: 260 });
-    const pen = Object.assign(canvas.getContext("2d"), { fillStyle: "#27305c", shadowBlur: 30, shadowColor: "gold" });
-    pen.fillRect(0, 0, 600, 260);
-    for (let x = 60; x < 600; x += 96) {
-      pen.fillStyle = `hsl(${x / 10} 95% 66%)`;
-      pen.fill(new Path2D(`M${x} 0v${120 - (x - 300) ** 2 / 900}a28 34 0 1 0 1 0V0`));
-    }
-    return canvas.toDataURL();
-  });
-  return Buffer.from(url.split(",")[1], "base64");
-}
-
-async function picture(page, name) {
-  const { DHLRS_SCREENSHOTS } = process.env;
-  if (DHLRS_SCREENSHOTS) await page.screenshot({ path: join(DHLRS_SCREENSHOTS, `${name}.png`) });
-}

@@ -1,11 +1,11 @@
-// One board: its guests, the users who are present, and a live query for each column.
+// One board: its title, its guests, and the users who are present.
 
-import { Card } from "./card.js";
-import { $, colourOf, make, onSubmit, setChildren, show } from "./dom.js";
+import { showColumns } from "./columns.js";
+import { $, colourOf, ended, make, onSubmit, show } from "./dom.js";
+import { attempt, singleClick } from "./notices.js";
 
-/** @import { DocumentStore, Found } from "../../../clients/js/src/index.js" */
+/** @import { DocumentStore } from "../../../clients/js/src/index.js" */
 
-const COLUMNS = { todo: "To do", doing: "Doing", done: "Done" };
 const PRESENCE_MS = 9_000;
 
 /** @param {string} title */
@@ -22,12 +22,12 @@ export function showBoard(store, board, me) {
   });
   show(store.view(`${board}.present`), (present) => $("#present").replaceChildren(...Object.keys(present ?? {}).map(avatarOf)));
   showGuests(store, `${board}.guests`);
-  for (const [label, title] of Object.entries(COLUMNS)) showColumn(store, `${board}.${label}`, title);
+  showColumns(store, board);
 }
 
 /** @type {(store: DocumentStore, path: string) => Promise<void>} The store removes the entry when no visible page renews it. */
 async function stayPresent(store, path) {
-  for (;;) {
+  while (!ended.signal.aborted) {
     // The views report outages and refusals.
     if (!document.hidden) await store.set(path, true, { ttlMs: PRESENCE_MS }).catch(() => {});
     await new Promise((resolve) => setTimeout(resolve, PRESENCE_MS / 3));
@@ -43,36 +43,12 @@ function avatarOf(name) {
 
 /** @type {(store: DocumentStore, path: string) => void} */
 function showGuests(store, path) {
+  const remove = (/** @type {string} */ name) => store.update(path, (/** @type {string[]} */ guests) => guests.filter((guest) => guest !== name));
   const buttonOf = (/** @type {string} */ name) => make("guest", {
     textContent: name,
     title: `Remove ${name}`,
-    onclick: () => store.update(path, (/** @type {string[]} */ guests) => guests.filter((guest) => guest !== name)),
+    onclick: singleClick(() => attempt(`remove ${name}`, () => remove(name))),
   });
   show(store.view(path), (guests) => $("#guests").replaceChildren(...(guests ?? []).map(buttonOf)));
-  onSubmit($("#invite"), (name) => store.update(path, (guests) => [...new Set([...guests, name.toLowerCase()])]));
-}
-
-/** @type {(store: DocumentStore, list: string, title: string) => void} */
-function showColumn(store, list, title) {
-  const column = $("#columns").appendChild(make("column", { ariaLabel: title }));
-  column.dataset.list = list;
-  $("h2", column).textContent = title;
-  onSubmit($("form", column), (text) => store.append(list, { text }));
-
-  /** @type {Map<string, Card>} */
-  let cards = new Map();
-  const draw = (/** @type {Found} */ { rows }) => {
-    cards = new Map(rows.map((row) => [row.label, (cards.get(row.label) ?? new Card(store, row)).draw(row.value)]));
-    setChildren($("ol", column), [...cards.values()].map((card) => card.element));
-    $("h2", column).dataset.count = rows.length;
-  };
-
-  let stop = () => {};
-  const search = () => {
-    stop();
-    const query = { where: "contains(lower(text), lower($words))", args: { words: $("#filter").value } };
-    stop = show(store.view(`${list}.*`, query), draw);
-  };
-  $("#filter").addEventListener("input", search);
-  search();
+  onSubmit($("#invite"), "guest", (name) => store.update(path, (guests) => [...new Set([...guests, name.toLowerCase()])]));
 }

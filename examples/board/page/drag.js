@@ -12,7 +12,9 @@ export function makeMovable(card, move) {
   /** @type {HTMLElement} */
   const grip = $(".grip", card);
   grip.onkeydown = (event) => {
-    if (drop(targetOfKey(card, event.key))) event.preventDefault();
+    if (!event.key.startsWith("Arrow")) return;
+    event.preventDefault();
+    if (!event.repeat) drop(targetOfKey(card, event.key));
   };
   grip.onpointerdown = (start) => {
     const { pageX, pageY } = start;
