@@ -39,6 +39,8 @@ export async function setUpForm(replica, user, team) {
   form.photo.onchange = () => form.photo.files[0] && whileLocked(() => choosePhoto(form.photo.files[0]));
   find("#clear").onclick = () => mayDiscard() && whileLocked(() => begin());
   find("#remove").onclick = () => confirm(`Remove ${placeOf(subject.base)} for all teams?`) && whileLocked(remove);
+  // A double tap would answer a refusal before the user has read it.
+  find("#save").onclick = (/** @type {MouseEvent} */ event) => event.detail < 2;
   form.onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
     // Another tab may have joined as another user.
@@ -108,8 +110,7 @@ function rebase(stored) {
     const own = changedAnswers();
     subject = subjectOf(path, Object(stored));
     fill({ ...subject.before, ...own });
-    const changed = [...Object.keys(changedAnswers()), ...(photo === undefined ? [] : ["photo"])];
-    subject.clashes = changed.filter((name) => textOf(stored?.[name]) !== textOf(base?.[name]));
+    subject.clashes = changedFields().filter((name) => textOf(stored?.[name]) !== textOf(base?.[name]));
   }
   show();
   find("#meanwhile").scrollIntoView({ block: "nearest" });
@@ -169,7 +170,7 @@ function show() {
 function otherChanges() {
   const { base, clashes = [], isGone } = subject;
   if (isGone) return [element("p", {}, "Another team has removed this record. You can restore it with your input.")];
-  const rows = clashes.map((name) => element("div", { className: "other" },
+  const rows = clashes.filter((name) => changedFields().includes(name)).map((name) => element("div", { className: "other" },
     base[name]?.$file ? thumbnailOf(() => field.fetchFile(base[name].$file), "Photo of the other team") : "",
     element("p", {}, `Another team has changed the ${nameOf(name)} to “${answerOf(base[name])}”.`)));
   return rows.length > 0 ? [...rows, element("small", {}, "Save again to replace this with your input.")] : [];
@@ -205,6 +206,8 @@ const entered = () => Object.fromEntries(FIELDS.map((name) => [name, form[name].
 
 const changedAnswers = () => Object.fromEntries(Object.entries(entered()).filter(([name, text]) => text !== subject.before[name]));
 
-const isChanged = () => photo !== undefined || Object.keys(changedAnswers()).length > 0;
+const changedFields = () => [...Object.keys(changedAnswers()), ...(photo === undefined ? [] : ["photo"])];
+
+const isChanged = () => changedFields().length > 0;
 
 const mayDiscard = () => !isChanged() || confirm("Discard the unsaved input of the form?");

@@ -51,6 +51,8 @@ test("a photo that arrives under an open form is shown before a save replaces it
   await base.meets(page);
   await press(page, "Save changes");
   await shows(page, "#meanwhile", /changed the photo to “theirs\.jpg”/);
+  await page.locator("#save").dispatchEvent("click", { detail: 2 });
+  await base.meets(page);
   await page.reload();
   await page.getByLabel("Photo of the other team").scrollIntoViewIfNeeded();
   await page.getByLabel("Photo of the other team").locator("canvas").waitFor();
@@ -75,6 +77,41 @@ test("a save of a removed record is refused, and a restore keeps its path, its t
   await base.meets(page);
   assert.deepEqual((await base.field.query("surveys.*")).rows.map((row) => [row.path, row.value]), [[path, { ...before, people: 8 }]]);
   assert.deepEqual([await contentAt(base, `${path}.photo`), await base.field.get("visits")], [photo, 1]);
+});
+
+test("two teams that replace a photo offline, or both restore a record, get a conflict", async (t) => {
+  const { base, phone, page, path } = await withSpring(t);
+  const phones = [phone, await base.phone("ben")];
+  const pages = [page, await app(phones[1])];
+  const apart = async (work) => {
+    for (const own of phones) own.goOffline();
+    for (const [at, own] of pages.entries()) await work(own, at);
+    for (const own of phones) await own.goOnline();
+    await base.meets(...pages);
+  };
+  const photos = [await drawnPhoto(page, 80), await drawnPhoto(page, 140)];
+  await apart((own, at) => save(own, { of: "Spring", photo: photos[at], name: `${at}.jpg` }));
+  await shows(page, "#conflicts", /^1 conflict.*on the photo.*1\.jpg\s+ben.*0\.jpg\s+anna/s);
+  await press(page, "Keep “0.jpg”");
+  await page.locator("#conflicts").waitFor({ state: "hidden" });
+  await base.meets(...pages);
+  assert.deepEqual(await contentAt(base, `${path}.photo`), photos[0]);
+
+  await pages[1].locator("#conflicts").waitFor({ state: "hidden" });
+  for (const [at, own] of pages.entries()) {
+    await enter(own, { of: "Spring", people: 20 + at });
+    await own.getByLabel("Saved photo").locator("canvas").waitFor();
+  }
+  await base.field.remove(path);
+  await base.meets(...pages);
+  await apart(async (own) => {
+    await press(own, "Save changes");
+    await press(own, "Restore the record");
+    await itemOf(own, "Spring").waitFor();
+  });
+  await shows(page, "#conflicts", /^1 conflict.*saved this record separately.*people: 20/s);
+  await press(page, "Restore it");
+  await shows(pages[1], "#list", /1 record, 1 visit.*20 people/s);
 });
 
 test("after a refusal, the form shows all changes of the other team, and a save keeps them", async (t) => {

@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { connect } from "../../js/src/index.js";
 import {
-  PHONE, add, card, column, enter, eventually, exceptions, fillSignIn, guestOf, has, hasPhoto, kill, photo, picture, press, shows, start, withBoard,
+  PHONE, add, card, column, enter, eventually, exceptions, fillSignIn, guestOf, has, hasPhoto, kill, photo, picture, ports, press, shows, start, withBoard,
 } from "./rig.js";
 
 afterEach(() => assert.deepEqual(exceptions, []));
@@ -134,6 +135,7 @@ test("a refused edit is marked and in sight, and its text can still be saved", a
   const { y, height } = await page.locator("#notices .refused").boundingBox();
   assert.ok((await page.evaluate(() => scrollY)) > 0 && y >= 0 && y + height <= PHONE.viewport.height + 1);
   assert.match(await card(page, 12).evaluate((own) => getComputedStyle(own, "::after").content), /Not saved/);
+  await textOf(page).evaluate((own) => own.scrollIntoView({ block: "center" }));
   await picture(page, "refused");
 
   await page.reload();
@@ -170,4 +172,9 @@ test("a double click on Remove removes one card, and Undo brings it back with it
   await page.reload();
   await has(page, ["One", "Two", "Three", "Four"], [], []);
   await hasPhoto(page);
+
+  const token = await page.evaluate(async () => (await fetch("/token")).json());
+  const store = connect(`http://127.0.0.1:${ports[1]}`, { token }).store("main");
+  const expiries = async (bag) => Promise.all((await store.matches(`boards.gus.*.${bag}.*`)).map(async ({ path }) => (await store.timeToLive(path)) > 0));
+  assert.deepEqual(await Promise.all(["todo", "receipts", "removed"].map(expiries)), [Array(4).fill(false), Array(4).fill(true), [true, true]]);
 });
