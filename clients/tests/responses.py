@@ -208,6 +208,12 @@ def replicate(call: Caller, node: Node, van: Node) -> None:
     field = f"{node.url}/v2/stores/field"
     token = call("GET", f"{van.url}/v2/stores/field?token")["token"]
     assert call("GET", f"{field}?conflicts&reach={token}")
+    assert call("GET", f"{node.url}/v2/stores/fie*?conflicts")[0]["store"] == "field"
+    assert call("GET", f"{node.url}/v2/stores/fie*/*?limit=1")["rows"][0]["store"] == "field"
+    photo = call("GET", f"{field}/photo?conflicts")[0]["values"][0]["file"]
+    call("GET", f"{field}/photo?attachment&hash={photo['hash']}")
+    call("PUT", f"{node.url}/v2/stores/main/order", {"open": True})
+    call("POST", f"{node.url}/v2/stores/main/order?move&store=field")
     call("POST", f"{field}/kept?restore")
     call("POST", f"{field}/lost?dismiss")
     call("PUT", f"{field}/kept?base", {"base": {"by": van.url}, "value": {"by": "both"}})

@@ -38,7 +38,10 @@ export class Connection {
     this.#order = new WriteOrder(() => nodes.present.hasFewConnections);
   }
 
-  /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */
+  /**
+   * @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. A name such as `tech-*` stands for all stores with that
+   *   prefix, and supports only queries and `conflicts`.
+   */
   store(address) {
     return new DocumentStore(this.#nodes, this.#streams, ...storeOf(address), this.#order);
   }

@@ -322,14 +322,19 @@ export class DocumentStore {
   }
 
   /**
-   * Moves an item within its list, or to the list `to`.
+   * Moves an item within its list, or to the list `to`. With `store`, it moves a record with its files to the same path of that
+   * store of the node.
    *
    * @param {Path} item
-   * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
+   * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path, store?: string }} [options]
    * @returns {Promise<Written & { label: string, path: string }>}
    */
-  async move(item, { to, at, before, after, ...options } = {}) {
-    const query = { move: true, to: to && optionOf(to), at, before, after };
+  async move(item, given = {}) {
+    const { to, store, at, before, after, ...options } = given;
+    // With an undefined store, the call would move an item to the end of its list.
+    if ("store" in given && typeof store !== "string") throw new TypeError("`store` must be the name of a store");
+    if (store !== undefined && this.#streams.isLocal) throw new TypeError("a replica cannot move a record to another store: use `connect`");
+    const query = { move: true, to: to && optionOf(to), store, at, before, after };
     return this._write(this._url(item), { method: "POST", query }, options, { op: "move", to });
   }
 
@@ -421,11 +426,13 @@ export class DocumentStore {
    * Begins the download of an attachment. Read it with `arrayBuffer()`, `blob()`, `text()` or `body`.
    *
    * @param {Path} path
-   * @param {ReadOptions} [options] `signal` and the timeout hold until the download has begun.
+   * @param {ReadOptions & { hash?: string }} [options] `hash` selects a file of the conflict at `path`. `signal` and the timeout hold
+   *   until the download has begun.
    * @returns {Promise<Response>}
    */
-  async fetch(path, { signal } = {}) {
-    return this.#nodes.send(this._url(path), { query: { attachment: true }, signal }, (response) => response);
+  async fetch(path, { hash, signal } = {}) {
+    if (hash !== undefined && this.#streams.isLocal) throw new TypeError("a replica reads the file of a conflict with `fetchFile`");
+    return this.#nodes.send(this._url(path), { query: { attachment: true, hash }, signal }, (response) => response);
   }
 
   /**

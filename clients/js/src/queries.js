@@ -19,7 +19,7 @@ import { warnOfQueryNotes } from "./warnings.js";
 /**
  * @template [T=any] The type of a record.
  * @typedef {object} Found
- * @property {{ path: string, label: string, value: T }[]} rows
+ * @property {{ path: string, label: string, value: T, store?: string }[]} rows Only a query in several stores gives `store`.
  * @property {boolean} more Whether further records match, behind these rows.
  * @property {number | null} count
  * @property {string | null} after `null`: no further record matches, or the result is a followed one.

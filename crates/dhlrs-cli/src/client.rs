@@ -14,11 +14,11 @@ use std::time::{Duration, Instant};
 use dhlrs::cluster::{host_name, identity_of_secret};
 use dhlrs::transport::TransportUrl;
 use dhlrs::websocket::{Pem, WebSocketTransport};
-use dhlrs::{Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreHandle};
+use dhlrs::{Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreGroup, StoreHandle};
 use dhlrs_link::EndingKind;
 use dhlrs_path::{Address, NodeName};
 use dhlrs_wire::RefusalKind;
-use dhlrs_wire::access::{AdminReply, AdminRequest};
+use dhlrs_wire::access::{AdminReply, AdminRequest, StorePrefix};
 
 use crate::command::{ClientArgs, URL_VARIABLE, named_url};
 use crate::error::refusal::is_broker;
@@ -134,6 +134,12 @@ impl Client {
     /// Returns a handle to the store, with `//STORE` expanded to its full address.
     pub(crate) fn store(&self, target: &StoreTarget) -> StoreHandle {
         self.node.remote(&target.at(&self.via))
+    }
+
+    /// Returns a handle to the stores with a prefix, at the node of `target`.
+    pub(crate) fn group(&self, target: &StoreTarget, prefix: &StorePrefix) -> StoreGroup {
+        let node = target.at(&self.via).node().clone();
+        NodeHandle::from(&self.node).group(node, prefix.clone(), None)
     }
 
     /// Rewrites a cluster's `//STORE` as `CLUSTER/any/STORE`, for commands that must survive the failure of one member.

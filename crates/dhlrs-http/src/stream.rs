@@ -24,6 +24,7 @@ use futures_util::future::{Either, pending};
 use futures_util::{Stream, StreamExt, stream};
 use tokio::time::{Instant, sleep};
 
+use crate::read::groups::GroupTarget;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::event::Event;
@@ -79,6 +80,18 @@ pub(crate) async fn open(
         )),
         (Err(failure), _) => Err(failure),
     }
+}
+
+pub(crate) async fn open_group(
+    api: &Arc<Api>,
+    group: &GroupTarget,
+    request: &Parts,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    let place = reserve(api, request)?;
+    let events = query::follow_group(api, group, parameters).await?;
+    let events = events.map(|event| event.unwrap_or_else(|failure| Event::end(&failure)));
+    Ok(of_events(place, events))
 }
 
 pub(crate) fn of_events(

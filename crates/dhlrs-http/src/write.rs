@@ -5,6 +5,7 @@ pub(crate) mod documents;
 pub(crate) mod expiry;
 mod file_rights;
 pub(crate) mod lock;
+pub(crate) mod store_move;
 pub(crate) mod work;
 
 use std::sync::Arc;

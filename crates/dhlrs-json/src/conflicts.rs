@@ -4,7 +4,7 @@ use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, Name, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
-use dhlrs_path::Path;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_policy::Sibling;
 use dhlrs_reducer::{ConflictKind, NodeConflict, RemovedRecord};
 use dhlrs_wire::{ReadRow, views};
@@ -16,6 +16,8 @@ use crate::{Names, time_text};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FoundConflict {
+    /// The store, in a listing of several stores. `None`: the listing is of one store.
+    pub store: Option<StoreName>,
     /// The bag node.
     pub path: Path<'static>,
     /// The conflicting attribute. `None`: the conflict concerns the bag node itself.
@@ -35,6 +37,7 @@ pub struct FoundConflict {
 impl FoundConflict {
     pub(crate) fn new((path, conflict): (Path<'static>, NodeConflict)) -> Self {
         Self {
+            store: None,
             path,
             attribute: conflict.attribute,
             kind: conflict.kind,
@@ -91,6 +94,7 @@ impl FoundConflict {
             let record = (!parts.is_empty()).then(|| dhlrs_codec::decode(&encoded, encoded.len()));
             let is_file = text(first, views::ATTRIBUTE) == Some(marks::BLOB);
             Some(Self {
+                store: None,
                 path: text(first, views::PATH)?.parse().ok()?,
                 attribute: text(first, views::ATTRIBUTE)
                     .map(Name::new)
@@ -123,7 +127,11 @@ impl FoundConflict {
             )
         });
         format!(
-            r#"{{"path":{},"attr":{},"kind":"{}","values":[{}]{}}}"#,
+            r#"{{{}"path":{},"attr":{},"kind":"{}","values":[{}]{}}}"#,
+            self.store
+                .as_ref()
+                .map(|store| format!(r#""store":{},"#, text_to_json(store.as_str())))
+                .unwrap_or_default(),
             text_to_json(self.path.as_str()),
             or_null(self.attribute.as_ref().map(|name| name.as_str())),
             self.kind.name(),

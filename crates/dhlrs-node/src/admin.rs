@@ -13,6 +13,7 @@ pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod kept_options;
 pub(crate) mod memory;
+pub(crate) mod moves;
 mod notes;
 pub(crate) mod old_copies;
 mod removals;
@@ -62,10 +63,16 @@ pub(crate) struct Administration {
     /// A task for each store that an admin has told to fetch all attachments.
     fetchers: Tasks,
     backups: backups::Backups,
+    moves: moves::MoveQueue,
 }
 
 impl Administration {
-    pub(crate) fn new(stores: RunningStores, rights: Option<Rights>, kept: KeptOptions) -> Self {
+    pub(crate) fn new(
+        stores: RunningStores,
+        rights: Option<Rights>,
+        kept: KeptOptions,
+        moves: moves::MoveQueue,
+    ) -> Self {
         Self {
             fetchers: Tasks::new(&stores.node.shared.supervisor),
             stores,
@@ -73,6 +80,7 @@ impl Administration {
             waiting: JoinSet::new(),
             kept,
             backups: backups::Backups::default(),
+            moves,
         }
     }
 
@@ -137,6 +145,9 @@ impl Administration {
         if let AdminRequest::Backup(request) = *call.request {
             return self.backups.serve(&node, id, call.caller, request).await;
         }
+        if let AdminRequest::Move(request) = *call.request {
+            return self.moves.push(&node, id, *request).await;
+        }
         let may_edit = matches!(
             *call.request,
             Edit(_) | Invite { .. } | Enrol { .. } | EnrolAgain { .. }
@@ -168,7 +179,7 @@ impl Administration {
         request: AdminRequest,
     ) -> Result<AdminReply, Error> {
         Ok(match request {
-            AdminRequest::Backup(_) => return Err(Error::unexpected()),
+            AdminRequest::Backup(_) | AdminRequest::Move(_) => return Err(Error::unexpected()),
             AdminRequest::Principals { name } => AdminReply::Principals(match name {
                 Some(name) => self.stores.node.principals_named(&name).await?,
                 None => self.stores.node.trusted(),

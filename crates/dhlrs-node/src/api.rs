@@ -19,5 +19,7 @@ pub(crate) mod read;
 pub(crate) mod replica;
 pub(crate) mod request;
 pub(crate) mod search;
+pub(crate) mod store_group;
+pub(crate) mod store_move;
 mod work;
 pub(crate) mod write;

@@ -102,7 +102,9 @@ pub use api::replica::{
 #[doc(hidden)]
 pub use api::search::SearchFollower;
 pub use api::search::{FollowedSearch, Hit, HitStream, Hits, Removed, SearchBuilder};
+pub use api::store_group::StoreGroup;
 pub use api::store_handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
+pub use api::store_move::MoveToStoreBuilder;
 pub use api::typed::structs::GetIntoBuilder;
 pub use api::typed::update::{UPDATE_RETRY_MS, UpdateBuilder};
 pub use api::typed::values::FromValue;

@@ -16,12 +16,14 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_wire::access::StorePrefix;
 use dhlrs_wire::{RefusalKind, Status, TopicStatus};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::api::attachments::offers::Offers;
 use crate::api::node_handle::NodeHandle;
+use crate::api::store_group::StoreGroup;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::entropy::random_bytes;
 use crate::error::{Error, ErrorKind, NodeError, NodeErrorKind};
@@ -216,10 +218,36 @@ impl Node {
     /// name nor an address. `Denied` or `NoRoute` if `//STORE` gets no link. A missing remote store is detected only by the
     /// first request.
     pub async fn store(&self, name: &str) -> Result<StoreHandle, Error> {
+        if name.ends_with('*') {
+            let message = format!("{name} names several stores: query them with `Node::stores`");
+            return Err(Error::new(ErrorKind::BadPath, message));
+        }
         match name.strip_prefix("//") {
             Some(name) if self.only_connects() => self.store_of_neighbour(name.parse()?).await,
             _ => NodeHandle::from(self).store(name),
         }
+    }
+
+    /// Returns a handle to all stores of a node whose names have a prefix. It takes the forms of [`store`](Self::store):
+    /// `tech-*`, `//tech-*` or `machine/process/tech-*`. No store has to exist.
+    ///
+    /// # Errors
+    ///
+    /// `BadPath` if `name` is not a prefix with a star. `Denied` or `NoRoute` if `//PREFIX*` gets no link.
+    pub async fn stores(&self, name: &str) -> Result<StoreGroup, Error> {
+        let (node, prefix) = name.rsplit_once('/').unwrap_or(("", name));
+        let prefix: StorePrefix = prefix
+            .parse()
+            .map_err(|why: &str| Error::new(ErrorKind::BadPath, why))?;
+        let node = match node {
+            "/" if self.only_connects() => {
+                let store = self.store_of_neighbour(prefix.start().clone()).await?;
+                store.address.node().clone()
+            }
+            "" | "/" => self.name().clone(),
+            node => node.parse()?,
+        };
+        Ok(NodeHandle::from(self).group(node, prefix, None))
     }
 
     fn only_connects(&self) -> bool {

@@ -36,6 +36,8 @@ pub const SETUP: &str = "setup";
 pub const TEMPLATES: &str = "templates";
 /// The client ids and subscriptions of the node at MQTT brokers.
 pub const MQTT_SESSIONS: &str = "mqtt-sessions";
+/// The move of a record between two stores that has begun, or null.
+pub const MOVE: &str = "move";
 /// The options of replicas that 0.1 saved. The first start moves them to [`SETUP`].
 pub const STORE_OPTIONS: &str = "store-options";
 /// The directory that has a subdirectory for each store.
@@ -68,5 +70,6 @@ pub const NODE_FILES: [&str; 14] = [
     SETUP,
     TEMPLATES,
     MQTT_SESSIONS,
+    MOVE,
     STORE_OPTIONS,
 ];

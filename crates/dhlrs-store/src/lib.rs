@@ -132,6 +132,7 @@ pub use dhlrs_resolver::NESTED_RESOLVERS_MAX;
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 pub use serving::records::{NodeRecord, Recorded};
 pub use serving::records::{SPELLING, STAMP};
+pub use serving::search::cursor::Cursor as SearchCursor;
 pub use serving::search::index::IndexedField;
 pub use serving::watches::WATCHES_MAX;
 pub use state::session::{

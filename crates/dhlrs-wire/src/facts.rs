@@ -26,7 +26,9 @@ impl Request {
         use RequestTarget::{Attachments, Process, Store};
 
         let (target, effect, scope) = match self {
-            Self::Status { .. } | Self::Names { .. } | Self::Roster(_) => (Process, Reads, NoPath),
+            Self::Status { .. } | Self::Names { .. } | Self::Roster(_) | Self::Stores(_) => {
+                (Process, Reads, NoPath)
+            }
             Self::Admin(request) => match **request {
                 AdminRequest::List
                 | AdminRequest::Welcome

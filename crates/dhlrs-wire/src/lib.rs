@@ -69,6 +69,7 @@ mod slice;
 mod source;
 mod status;
 pub mod status_view;
+mod store_group;
 #[doc(hidden)]
 pub mod text;
 mod token;
@@ -133,5 +134,6 @@ pub use status::{
     AirtimeReport, BrokerGrant, ForwardStatus, HistoryStart, LineReport, MessageCounts, PartPhase,
     PeerStatus, RouteStatus, Status, StoreStatus, TopicStatus,
 };
+pub use store_group::{RecordMove, STORES_PAGE_MAX, StoreRevision, StoresWanted};
 pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};

@@ -22,6 +22,7 @@ use crate::revision::Revision;
 use crate::roster::{KnownName, KnownReplica, NAMES_MAX, ROSTER_ROWS_MAX};
 use crate::search::Searched;
 use crate::status::Status;
+use crate::store_group::{STORES_PAGE_MAX, StoreRevision};
 
 /// The answer to a request: a reply or a refusal.
 pub type Answer = Result<Reply, Refusal>;
@@ -110,6 +111,8 @@ pub enum Reply {
     /// The attributions of each author, the oldest first. `None`: the replica does not share its principals.
     SignedAttributions(Option<Vec<SignedAttribution>>),
     Probed(Box<crate::ProbeAnswer>),
+    /// One page of stores, in the order of their names.
+    Stores(#[serde(deserialize_with = "bounded_vec::<_, _, STORES_PAGE_MAX>")] Vec<StoreRevision>),
 }
 
 impl Reply {

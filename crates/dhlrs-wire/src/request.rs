@@ -186,6 +186,8 @@ pub enum Request {
         path: Path<'static>,
         request: Box<BlobRequest>,
     },
+    /// Asks a process for its stores with a prefix. Answered by [`Reply::Stores`](crate::Reply::Stores).
+    Stores(Box<crate::StoresWanted>),
 }
 
 impl Request {

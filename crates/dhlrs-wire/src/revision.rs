@@ -45,6 +45,15 @@ pub struct Revision {
     pub number: u64,
 }
 
+impl Revision {
+    /// The revision of a result that is not of one state of one store.
+    #[doc(hidden)]
+    pub const NONE: Self = Self {
+        incarnation: Incarnation(0),
+        number: 0,
+    };
+}
+
 impl fmt::Display for Revision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.incarnation, self.number)

@@ -46,6 +46,12 @@ pub enum SearchPurpose {
     Whole,
     /// The caller removes the matches. The search scans all records, and no missing value may decide a match.
     Removal,
+    /// Like `Page`, for a caller that merges the results of several stores. A row at depth 0 follows each record, and its
+    /// value is the record's cursor. The search must have a sort.
+    Part {
+        /// Whether the result also has a record at the position of the cursor.
+        includes_cursor: bool,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -58,6 +64,8 @@ pub struct Searched {
     pub after: Option<String>,
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
     pub notes: Vec<Note>,
+    /// Whether the pattern has any match, regardless of the filter.
+    pub has_records: bool,
     /// The records as `{"path","label","value"}`, separated by commas. Either this or `page` is empty.
     #[serde(skip)]
     pub json_rows: Vec<u8>,

@@ -5,8 +5,8 @@ pub use dhlrs_node::{
     BacklogsBuilder, ChangeLogBuilder, CheckpointBuilder, ConflictsBuilder, ControlBuilder,
     DecideBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder,
     FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, LockBuilder,
-    MissingAttachmentsBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder,
-    ReadBuilder, RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
-    SourcesBuilder, SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, UploadOnly,
-    WatchBuilder, WriteBuilder,
+    MissingAttachmentsBuilder, MoveBuilder, MoveToStoreBuilder, PoliciesBuilder,
+    PruneAttachmentsBuilder, ReachBuilder, ReadBuilder, RefreshBuilder, ResolverBuilder,
+    SearchBuilder, SetBuilder, SetPolicyBuilder, SourcesBuilder, SyncBuilder, TimeToLiveBuilder,
+    TokenBuilder, UpdateBuilder, UploadOnly, WatchBuilder, WriteBuilder,
 };

@@ -145,9 +145,9 @@ pub use dhlrs_node::{
     Fetched, Follow, FollowedSearch, ForwardMode, FoundConflict, FromValue, FunctionCall,
     FunctionError, FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath,
     IntoSelection, IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind,
-    NodeHandle, PublicKey, Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreHandle,
-    StoreLimits, StoreLock, StoreOptions, StoreTemplate, SyncError, SyncErrorKind, SyncObstacle,
-    SyncProgress, Synced, Watch, WatchEvent, join,
+    NodeHandle, PublicKey, Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreGroup,
+    StoreHandle, StoreLimits, StoreLock, StoreOptions, StoreTemplate, SyncError, SyncErrorKind,
+    SyncObstacle, SyncProgress, Synced, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{

@@ -52,7 +52,11 @@ class Connection:
         self._background = PerProcess(lambda: Background(streams))
 
     def store(self, address: str) -> DocumentStore:
-        """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`."""
+        """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`.
+
+        A name such as `tech-*` stands for all stores with that prefix, and supports only queries
+        and `conflicts`.
+        """
         return DocumentStore(self, Address(address))
 
     def stores(self) -> dict[str, Any]:

@@ -106,7 +106,10 @@ def first_page(query: dict[str, Any]) -> dict[str, Any]:
 
 
 def found_of(pattern: str, json: dict[str, Any], revision: Revision) -> Found:
-    rows = [Record(row["path"], row["label"], decode(row["value"])) for row in json["rows"]]
+    rows = [
+        Record(row["path"], row["label"], decode(row["value"]), store=row.get("store"))
+        for row in json["rows"]
+    ]
     notes = query_notes_of(pattern, json)
     return Found(rows, json["count"], json["after"], json["notes"], revision, json["more"], notes)
 
@@ -186,16 +189,18 @@ def time_to_live(store: Address, /, path: Path) -> Plan[float | None]:
     return None if ms is None else float(ms) / 1_000
 
 
-def fetch(store: Address, /, path: Path) -> Plan[bytes]:
-    """Downloads the attachment of a bag node into memory."""
+def fetch(store: Address, /, path: Path, *, hash: str | None = None) -> Plan[bytes]:
+    """Downloads an attachment into memory. `hash` selects a file of the conflict at `path`."""
     content = io.BytesIO()
-    yield from fetch_into(store, path, content)
+    yield from fetch_into(store, path, content, hash=hash)
     return content.getvalue()
 
 
-def fetch_into(store: Address, /, path: Path, file: IO[bytes]) -> Plan[None]:
+def fetch_into(
+    store: Address, /, path: Path, file: IO[bytes], *, hash: str | None = None
+) -> Plan[None]:
     """Streams an attachment into a binary file. After an error, the file may have a part of it."""
-    yield Request("GET", store.url(path), {"attachment": ""}, into=file)
+    yield Request("GET", store.url(path), {"attachment": "", "hash": hash}, into=file)
 
 
 def flag_of(is_set: bool) -> str | None:

@@ -132,6 +132,8 @@ class Record:
     path: str
     label: str
     value: Any
+    store: str | None = field(default=None, kw_only=True, repr=False)
+    """The record's store, in a query of several stores."""
 
 
 @dataclass(frozen=True)

@@ -139,20 +139,24 @@ def insert(
 
 
 def move(
-    store: Address,
+    source: Address,
     /,
     path: Path,
     to: Path | None = None,
     *,
+    store: str | None = None,
     at: int | None = None,
     before: str | None = None,
     after: str | None = None,
     only_if: Condition | None = None,
     reason: str | None = None,
 ) -> Plan[Appended]:
-    """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`."""
-    request = write("POST", store.url(path), "move", None, only_if, reason)
-    request.options.update(at=at, before=before, after=after)
+    """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`.
+
+    With `store`, it moves a record with its files to the same path of that store of the node.
+    """
+    request = write("POST", source.url(path), "move", None, only_if, reason)
+    request.options.update(store=store, at=at, before=before, after=after)
     request.options["to"] = None if to is None else option_of(to)
     steps = [{"op": "move", "path": path, "to": to}]
     return _appended((yield dataclasses.replace(request, body=b"", steps=steps)))

@@ -10,7 +10,7 @@ use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 use crate::values::literal::ValueType;
 use crate::values::position::parse_position;
-use crate::values::target::{PathTarget, PatternTarget};
+use crate::values::target::{GroupTarget, PathTarget, PatternTarget};
 
 /// Arguments of `add`.
 #[derive(Debug, clap::Args)]
@@ -79,9 +79,9 @@ pub struct AppendArgs {
 /// Arguments of `conflicts`.
 #[derive(Debug, clap::Args)]
 pub struct ConflictsArgs {
-    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
+    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; a store such as tech-* stands for all stores with that prefix
     #[arg(value_name = "ADDRESS")]
-    pub target: PathTarget,
+    pub target: GroupTarget<PathTarget>,
     /// Writes back the record that was removed at ADDRESS during an edit, or the value that was replaced there
     #[arg(long)]
     pub restore: bool,

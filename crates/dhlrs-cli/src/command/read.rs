@@ -11,7 +11,7 @@ use super::write::{FileFormat, parse_delimiter};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 use crate::values::moment::parse_point;
-use crate::values::target::{ListTarget, PathTarget, PatternTarget, WatchTarget};
+use crate::values::target::{GroupTarget, ListTarget, PathTarget, PatternTarget, WatchTarget};
 
 /// Arguments of `status`.
 #[derive(Debug, clap::Args)]
@@ -82,9 +82,10 @@ pub struct ViewArgs {
 /// Arguments of `query`.
 #[derive(Debug, clap::Args)]
 pub struct QueryArgs {
-    /// An address whose path is a pattern: * matches one path step, ** any number of steps
+    /// An address whose path is a pattern: * matches one path step, ** any number of steps; a store such as tech-* stands
+    /// for all stores with that prefix
     #[arg(value_name = "ADDRESS-PATTERN")]
-    pub target: PatternTarget,
+    pub target: GroupTarget<PatternTarget>,
     /// The options that filter, sort and page the records.
     #[command(flatten)]
     pub search: super::SearchArgs,

@@ -42,7 +42,11 @@ impl Command {
                 ListTarget::Path(target) => &target.store,
                 ListTarget::Stores => return None,
             },
-            Self::Query(args) => &args.target.store,
+            Self::Query(args) => args
+                .target
+                .prefix
+                .is_none()
+                .then_some(&args.target.address.store)?,
             Self::Set(args) => &args.target.as_ref()?.store,
             Self::Meshlog(args) => &args.target.store,
             Self::Add(args) => &args.target.store,
@@ -54,7 +58,11 @@ impl Command {
             Self::Invalidate(args) | Self::Refresh(args) | Self::Materialise(args) => {
                 &args.target.store
             }
-            Self::Conflicts(args) => &args.target.store,
+            Self::Conflicts(args) => args
+                .target
+                .prefix
+                .is_none()
+                .then_some(&args.target.address.store)?,
             Self::Mv(args) => &args.target.store,
             Self::Rename(args) => &args.target.store,
             Self::Wait(args) => &args.target.as_ref()?.store,

@@ -205,7 +205,8 @@ pub struct MoveArgs {
     /// The bag node to move
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The full new address of the bag node, in the same store; LIST.#N moves it to index N of a list
+    /// The full new address of the bag node, in the same store, or with the same path in another store of the node; LIST.#N
+    /// moves it to index N of a list
     #[arg(value_name = "NEW-ADDRESS")]
     pub to: PathTarget,
     /// The new position among its siblings: first, last, at:N, before:LABEL, after:LABEL

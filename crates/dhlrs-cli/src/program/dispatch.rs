@@ -139,7 +139,7 @@ fn check_queries(command: &Command) -> Result<(), Failure> {
         Command::Lock(args) => [Some(&args.target), None],
         Command::Restore(args) => [Some(&args.target), None],
         Command::Append(args) => [Some(&args.target), None],
-        Command::Conflicts(args) => [Some(&args.target), None],
+        Command::Conflicts(args) => [Some(&args.target.address), None],
         Command::Export(args) => [Some(&args.target), None],
         Command::Transaction(args) => [Some(&args.target), None],
         Command::Import(args) => [Some(&args.target), None],
@@ -189,7 +189,9 @@ async fn run(
         Command::Ls(args) => rows::ls(client, &args, json, out).await,
         Command::Tree(args) => rows::tree(client, &args, json, out).await,
         Command::Attrs(args) => rows::attrs(client, &args, json, out).await,
-        Command::Query(args) if args.search != SearchArgs::default() => {
+        Command::Query(args)
+            if args.search != SearchArgs::default() || args.target.prefix.is_some() =>
+        {
             search::query(client, &args, json, out).await
         }
         Command::Query(args) => rows::query(client, &args, json, out).await,

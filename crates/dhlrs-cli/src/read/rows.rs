@@ -185,8 +185,8 @@ pub(crate) async fn query(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let pattern = &args.target.pattern;
-    let store = client.store(&args.target.store);
+    let pattern = &args.target.address.pattern;
+    let store = client.store(&args.target.address.store);
     let mut rows = store
         .query(pattern.without_query())
         .timeout(client.timeout())

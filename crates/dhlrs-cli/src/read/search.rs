@@ -21,9 +21,14 @@ pub(crate) async fn query(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let (target, args) = (&args.target, &args.search);
+    let (target, prefix) = (&args.target.address, args.target.prefix.as_ref());
+    let args = &args.search;
+    let search = match prefix {
+        Some(prefix) => client.group(&target.store, prefix).search(&target.pattern),
+        None => client.store(&target.store).search(&target.pattern),
+    };
     let mut search = args.cursor.iter().fold(
-        chosen(client, target, &args.choice).fields(&args.fields),
+        with_choice(client, search, &args.choice).fields(&args.fields),
         SearchBuilder::after,
     );
     if args.count {
@@ -40,7 +45,9 @@ pub(crate) async fn query(
         print_page(search, args.csv, json, out).await?;
     }
     out.flush()?;
-    remark_reports(client, client.store(&target.store).address(), json).await;
+    if prefix.is_none() {
+        remark_reports(client, client.store(&target.store).address(), json).await;
+    }
     Ok(Exit::Done)
 }
 
@@ -53,6 +60,8 @@ async fn print_page(
     let line = |hit: &Hit| {
         if json {
             hit.row_json()
+        } else if let Some(store) = &hit.store {
+            format!("//{store}/{}\t{}", hit.path, hit.to_json())
         } else {
             format!("{}\t{}", hit.path, hit.to_json())
         }
@@ -79,10 +88,15 @@ pub(crate) fn chosen(
     target: &PatternTarget,
     choice: &ChoiceArgs,
 ) -> SearchBuilder {
-    let mut search = client
-        .store(&target.store)
-        .search(&target.pattern)
-        .timeout(client.timeout());
+    with_choice(
+        client,
+        client.store(&target.store).search(&target.pattern),
+        choice,
+    )
+}
+
+fn with_choice(client: &Client, search: SearchBuilder, choice: &ChoiceArgs) -> SearchBuilder {
+    let mut search = search.timeout(client.timeout());
     search = choice
         .filters
         .iter()

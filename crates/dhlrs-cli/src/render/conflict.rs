@@ -10,10 +10,13 @@ use super::{Names, word};
 /// plus the node name if known.
 #[must_use]
 pub fn conflict_lines(conflict: &FoundConflict, names: &Names) -> String {
-    let place = match &conflict.attribute {
+    let mut place = match &conflict.attribute {
         Some(name) => format!("{}?{name}", conflict.path),
         None => conflict.path.to_string(),
     };
+    if let Some(store) = &conflict.store {
+        place.insert_str(0, &format!("//{store}/"));
+    }
     let (place, kind) = (word(&place), conflict.kind.name());
     let lines = conflict.values.iter().map(|own| {
         let (time, author) = (time_text(own.stamp.wall_ms()), names.short(&own.author));

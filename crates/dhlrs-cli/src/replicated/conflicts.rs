@@ -139,9 +139,15 @@ pub(crate) async fn conflicts(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let store = client.store(&args.target.store);
-    let path = &args.target.path;
+    let (target, prefix) = (&args.target.address, args.target.prefix.as_ref());
+    let store = client.store(&target.store);
+    let path = &target.path;
     if args.restore || args.dismiss {
+        if let Some(prefix) = prefix {
+            let message = format!("--restore and --dismiss need one store, not {prefix}");
+            return Err(Failure::new(FailureKind::Usage, message)
+                .hint("give the address that the listing prints"));
+        }
         let write = if args.restore {
             store.restore_record(path)
         } else {
@@ -156,18 +162,23 @@ pub(crate) async fn conflicts(
                     .hint("`dhlrs conflicts '//STORE' --json` shows the removed records"),
                 _ => cause.into(),
             })?;
-        return outcome::print(&client.address(&args.target).to_string(), &done, json, out);
+        return outcome::print(&client.address(target).to_string(), &done, json, out);
     }
-    let conflicts = store.conflicts(path);
-    let listing = conflicts
-        .timeout(client.timeout())
-        .listing()
-        .await
-        .map_err(|cause| match cause.refusal() {
-            Some(RefusalKind::Missing) => Failure::new(FailureKind::Missing, cause.message())
-                .hint("`dhlrs ls` lists the existing bag nodes"),
-            _ => cause.into(),
-        })?;
+    let listing = match prefix {
+        Some(prefix) => client.group(&target.store, prefix).conflicts(path).await,
+        None => {
+            store
+                .conflicts(path)
+                .timeout(client.timeout())
+                .listing()
+                .await
+        }
+    };
+    let listing = listing.map_err(|cause| match cause.refusal() {
+        Some(RefusalKind::Missing) => Failure::new(FailureKind::Missing, cause.message())
+            .hint("`dhlrs ls` lists the existing bag nodes"),
+        _ => cause.into(),
+    })?;
     let conflicts = &listing.rows;
     let mut names = Names::default();
     let authors = conflicts.iter().flat_map(|own| &own.values);

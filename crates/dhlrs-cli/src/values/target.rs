@@ -6,6 +6,7 @@ use dhlrs_json::parse_path;
 use dhlrs_path::{
     Dotted, NodeName, ParsePathError, ParsePathErrorKind, Path, Pattern, StoreAddress, StoreName,
 };
+use dhlrs_wire::access::StorePrefix;
 
 use crate::error::refusal::ESCAPE_HINT;
 use crate::error::{Failure, FailureKind};
@@ -35,6 +36,15 @@ pub struct PatternTarget {
     pub store: StoreTarget,
     /// The pattern, including any `?attribute` query.
     pub pattern: Pattern,
+}
+
+/// An address whose store can be a prefix with a star, as in `//tech-*/orders`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupTarget<T> {
+    /// The prefix. `None`: the address names one store.
+    pub prefix: Option<StorePrefix>,
+    /// The address without the star.
+    pub address: T,
 }
 
 /// The argument of `ls`.
@@ -101,6 +111,28 @@ impl FromStr for PathTarget {
     }
 }
 
+impl<T: FromStr<Err = Failure>> FromStr for GroupTarget<T> {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        // Both `//STORE` and `MACHINE/PROCESS/STORE` have the store as their third part.
+        let mut parts = Vec::from_iter(text.splitn(4, '/'));
+        let mut prefix = None;
+        if let Some(store) = parts.get_mut(2).filter(|store| !store.contains('?'))
+            && let Some(start) = store.strip_suffix('*')
+        {
+            prefix = Some(
+                store
+                    .parse()
+                    .map_err(|why: &str| wrong(text, why.to_owned()))?,
+            );
+            *store = start;
+        }
+        let address = parts.join("/").parse()?;
+        Ok(Self { prefix, address })
+    }
+}
+
 impl FromStr for ListTarget {
     type Err = Failure;
 
@@ -153,6 +185,10 @@ fn split(text: &str) -> Result<(StoreTarget, &str), Failure> {
     };
     // A query for the root's attributes may directly follow the store name, as in `//main?owner`.
     let (store, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    if store.ends_with('*') {
+        let why = "only `query` and `conflicts` take a store name that ends in *";
+        return Err(wrong(text, why.to_owned()));
+    }
     let store = store.parse().map_err(|cause| in_name(text, store, cause))?;
     Ok((
         StoreTarget { node, store },

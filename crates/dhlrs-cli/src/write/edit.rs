@@ -5,7 +5,7 @@ use dhlrs_path::Address;
 use dhlrs_wire::RefusalKind;
 
 use crate::arguments::misplaced::quoted;
-use crate::client::Client;
+use crate::client::{Client, patience};
 use crate::command::{MoveArgs, RemoveArgs, RenameArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
@@ -54,11 +54,7 @@ pub(crate) async fn mv(
 ) -> Result<Exit, Failure> {
     let (from, to) = (client.address(&args.target), client.address(&args.to));
     if from.store() != to.store() {
-        return Err(Failure::new(
-            FailureKind::Usage,
-            format!("{from} cannot be moved to {to}: the target is in another store"),
-        )
-        .hint("export the bag node, import it into the other store, then remove the original"));
+        return to_other_store(client, args, json, out).await;
     }
     let mut moving = client
         .store(&args.target.store)
@@ -84,6 +80,37 @@ pub(crate) async fn mv(
         _ => Failure::from(error),
     })?;
     outcome::print(&to.to_string(), &done, json, out)
+}
+
+async fn to_other_store(
+    client: &Client,
+    args: MoveArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (from, to) = (client.address(&args.target), client.address(&args.to));
+    if from.store().node() != to.store().node()
+        || from.path() != to.path()
+        || args.position.is_some()
+    {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            format!("{from} cannot be moved to {to}: a move to another store keeps the node and the path, and has no position"),
+        )
+        .hint("move the bag node in two steps; for another node, export it, import it there, then remove the original"));
+    }
+    let mut moving = client
+        .store(&args.target.store)
+        .move_to_store(args.target.path, args.to.store.store.as_str())
+        .timeout(patience(client));
+    if let Some(reason) = args.reason {
+        moving = moving.reason(reason);
+    }
+    if let Some(revision) = args.unchanged.if_rev.or(args.unchanged.if_unchanged_since) {
+        moving = moving.if_unchanged_since(revision);
+    }
+    // The revision is that of the source.
+    outcome::print(&from.to_string(), &moving.await?, json, out)
 }
 
 pub(crate) async fn rename(

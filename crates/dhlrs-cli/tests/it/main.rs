@@ -30,6 +30,7 @@ mod demo;
 mod deployments;
 mod desk;
 mod discovery;
+mod dispatching;
 mod documents;
 mod expiry;
 mod failures;

@@ -48,6 +48,10 @@ impl Limit {
     ) -> Result<(), String> {
         let require = |holds: bool, what: &str| holds.then_some(()).ok_or_else(|| what.to_owned());
         require(ends_here || self.reaches_nodes(), "reach other nodes")?;
+        if let Request::Stores(wanted) = request {
+            let readable = self.principal.scope(Right::Read, ends_here);
+            readable.check_all(&wanted.prefix, &wanted.path)?;
+        }
         let facts = request.facts();
         let Some(store) = store else {
             return require(

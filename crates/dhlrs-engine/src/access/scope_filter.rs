@@ -95,6 +95,7 @@ impl Sight {
             | Reply::Page(_)
             | Reply::PrunedBlobs(_)
             | Reply::Searched(_)
+            | Reply::Stores(_)
             | Reply::TimeToLive(_)
             | Reply::ExpiringPaths { .. }
             | Reply::Session { .. }

@@ -245,6 +245,18 @@ impl Step<'_> {
             Request::Roster(store) => Ok(Reply::Roster(
                 self.replication.known_replicas(&self.router, &store),
             )),
+            Request::Stores(wanted) => {
+                let matching = self.router.stores.iter().filter(|(name, _)| {
+                    wanted.prefix.matches(name.as_str()) && Some(*name) > wanted.after.as_ref()
+                });
+                let page = matching.take(dhlrs_wire::STORES_PAGE_MAX);
+                Ok(Reply::Stores(Vec::from_iter(page.map(|(name, store)| {
+                    dhlrs_wire::StoreRevision {
+                        store: name.clone(),
+                        revision: store.revision(),
+                    }
+                }))))
+            }
             Request::Admin(request) => {
                 let caller = match self
                     .router

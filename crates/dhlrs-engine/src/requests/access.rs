@@ -3,8 +3,11 @@
 use dhlrs_feed::Capability;
 use dhlrs_link::Peer;
 use dhlrs_store::Authority;
-use dhlrs_wire::access::{Right, writable_paths};
-use dhlrs_wire::{HOPS_MAX, ReadTree, Refusal, RefusalKind, Request, RequestEffect, View};
+use dhlrs_wire::access::{AdminRequest, Right, writable_paths};
+use dhlrs_wire::{
+    HOPS_MAX, ReadTree, RecordMove, Refusal, RefusalKind, Request, RequestEffect, View,
+    WritePurpose,
+};
 
 use crate::access::is_for_any_replica;
 use crate::requests::origin::Origin;
@@ -47,6 +50,17 @@ impl Router<'_> {
                 "do more than sync replicated stores, because that node has only dialled it: start that node with --allow {}, or with --access and a line for the key",
                 peer.key
             )));
+        }
+        if let Request::Admin(admin) = &mut request.body
+            && let AdminRequest::Move(moving) = &mut **admin
+        {
+            if !ends_here || request.hops != HOPS_MAX {
+                return Err(denied(
+                    "move a record to another store: that needs a direct link",
+                ));
+            }
+            moving.principal = Some((*trust.principal).clone());
+            return self.check_move(peer, moving).map_err(|what| denied(&what));
         }
         if let Request::Admin(admin) = &request.body {
             let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
@@ -94,6 +108,30 @@ impl Router<'_> {
                 .ok_or_else(|| denied("use this name"))?;
         }
         self.check_passage(peer, request)
+    }
+
+    /// The node writes both stores itself, so they cannot enforce the restrictions of a grant. The error completes the
+    /// sentence "The key may not".
+    fn check_move(&self, peer: &Peer, moving: &RecordMove) -> Result<(), String> {
+        let principal = &self.peers.trust(peer).principal;
+        if WritePurpose::of(moving.reason.as_deref()) == WritePurpose::QuietRestore {
+            return Err("suppress rule reactions in a move".to_owned());
+        }
+        for name in [&moving.from, &moving.to] {
+            let writable = principal.scope(Right::Write, true);
+            writable.check(name, std::slice::from_ref(&moving.path))?;
+            if let Some(store) = self.stores.get(name)
+                && store.control_log().is_some()
+                && (store.is_revoked(&peer.key)
+                    || !principal.is_admin()
+                        && store.grant_of(&peer.key) != Some(Capability::default()))
+            {
+                return Err(format!(
+                    "move a record of {name}: that needs a grant without restrictions"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Whether a request asks for no more than another replica of one of this process's stores gets.

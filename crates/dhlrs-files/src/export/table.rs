@@ -160,7 +160,10 @@ impl QueryTable {
             attributes,
             ..Row::bag(0, Label::new("record")?)
         })?;
-        self.0.name = Some(hit.path.to_string());
+        self.0.name = Some(match &hit.store {
+            Some(store) => format!("//{store}/{}", hit.path),
+            None => hit.path.to_string(),
+        });
         below.iter().try_for_each(|row| {
             self.0.row(Row {
                 depth: row.depth + 1,

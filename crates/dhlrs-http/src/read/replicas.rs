@@ -9,7 +9,7 @@ use axum::response::Response;
 use dhlrs_json::{
     Names, attributed_event_json, history_bound, logged_change_json, moment_or_age, time_text,
 };
-use dhlrs_node::{ChangeLogPages, PublicKey};
+use dhlrs_node::{ChangeLogPages, FoundConflict, Listing, PublicKey};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Attribution, HistoryFilter};
@@ -106,6 +106,14 @@ pub(crate) async fn conflicts(
         .conflicts(target.bag_node()?)
         .listing()
         .await?;
+    conflict_list(api, target, &listing).await
+}
+
+pub(super) async fn conflict_list(
+    api: &Api,
+    target: &Target,
+    listing: &Listing<FoundConflict>,
+) -> Result<Response, Failure> {
     let conflicts = &listing.rows;
     let authors = conflicts
         .iter()

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::time::Duration;
 
-use dhlrs_json::document::{Document, content_json, record_json};
+use dhlrs_json::document::Document;
 use dhlrs_json::query::summary_members;
 use dhlrs_node::{Hits, SearchBuilder, StoreHandle};
 use dhlrs_wire::View;
@@ -28,13 +28,22 @@ pub(crate) fn of(
     parameters: &Parameters,
     others: &[&str],
 ) -> Result<Option<SearchBuilder>, Failure> {
-    if OPTIONS.iter().all(|name| parameters.text(name).is_none()) {
-        return Ok(None);
-    }
+    is_wanted(parameters)
+        .then(|| with_options(store.search(target.selection.clone()), parameters, others))
+        .transpose()
+}
+
+pub(crate) fn is_wanted(parameters: &Parameters) -> bool {
+    OPTIONS.iter().any(|name| parameters.text(name).is_some())
+}
+
+pub(crate) fn with_options(
+    search: SearchBuilder,
+    parameters: &Parameters,
+    others: &[&str],
+) -> Result<SearchBuilder, Failure> {
     parameters.only(&[&OPTIONS, others].concat())?;
-    let mut search = store
-        .search(target.selection.clone())
-        .timeout(Duration::from_millis(QUERY_MS_MAX));
+    let mut search = search.timeout(Duration::from_millis(QUERY_MS_MAX));
     search = parameters
         .text("where")
         .into_iter()
@@ -75,7 +84,7 @@ pub(crate) fn of(
     for (name, argument) in arguments {
         search = search.argument(&name, argument.into_value().ok_or_else(wrong)?);
     }
-    Ok(Some(search))
+    Ok(search)
 }
 
 /// Writes `{"rows","count","after","notes","more"}`. A stream omits the cursor, because the cursor also depends on
@@ -88,9 +97,8 @@ pub(crate) fn document(
     out.write_all(br#"{"rows":["#)?;
     out.write_all(&hits.json_rows)?;
     for (at, hit) in hits.records.iter().enumerate() {
-        let value = content_json(&hit.content, &hit.row.attributes);
         let comma = if at == 0 { "" } else { "," };
-        write!(out, "{comma}{}", record_json(&hit.path, &value))?;
+        write!(out, "{comma}{}", hit.row_json())?;
     }
     let is_stream = reader.view != View::Resolve;
     let after = hits.after.filter(|_| !is_stream);

@@ -52,7 +52,7 @@ impl Target {
             }
             _ => here.clone(),
         };
-        let store = StoreAddress::new(node, StoreName::new(&next()?)?);
+        let store = StoreAddress::new(node, store_name(&next()?)?);
         Self::of_segments(store.node() == here, store, segments)
     }
 
@@ -211,6 +211,19 @@ impl Target {
             ))),
         }
     }
+}
+
+pub(crate) fn store_name(text: &str) -> Result<StoreName, Failure> {
+    if text.ends_with('*') {
+        return Err(only_queries());
+    }
+    Ok(StoreName::new(text)?)
+}
+
+/// Returns the refusal of a request that needs one store.
+pub(crate) fn only_queries() -> Failure {
+    Failure::usage("a store name that ends in `*` works only in a query, a live query and a listing of conflicts")
+        .hint("a query needs a pattern and an option, as in orders.*?limit=100; for other requests, name the `store` of a row")
 }
 
 /// Re-encodes the slashes that belong to a label. nginx decodes them when it strips a path prefix.

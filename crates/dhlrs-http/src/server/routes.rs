@@ -19,6 +19,7 @@ use crate::access::options::Options;
 use crate::assets::{files, openapi, page};
 use crate::monitoring::{metrics, status};
 use crate::read::evaluation::evaluate;
+use crate::read::groups::GroupTarget;
 use crate::request::body;
 use crate::request::parameters::Parameters;
 use crate::request::target::V2;
@@ -28,7 +29,7 @@ use crate::server::store_requests::{self, Resource};
 use crate::server::{batch, link, sign_in, socket};
 use crate::state::Api;
 use crate::state::large_bodies::LARGE_BYTES_MIN;
-use crate::stream::bundle;
+use crate::stream::{self, bundle};
 use crate::write::work;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -291,6 +292,16 @@ pub(super) async fn dispatch(
             let store = target()?.store;
             parameters()?.only(&[])?;
             Box::pin(batch::execute(api, principal()?, &store, request, body)).await
+        }
+        Route::Tree
+            if request.method.is_safe()
+                && let Some(group) = GroupTarget::parse(api, principal()?, request.uri.path())? =>
+        {
+            if stream::is_wanted(request) {
+                Box::pin(stream::open_group(api, &group, request, &parameters()?)).await
+            } else {
+                Box::pin(group.get(api, request, &parameters()?)).await
+            }
         }
         Route::Tree | Route::Transaction => {
             let resource = if route == Route::Tree {

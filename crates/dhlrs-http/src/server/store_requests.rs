@@ -20,7 +20,7 @@ use crate::response::json_answer;
 use crate::state::Api;
 use crate::stream;
 use crate::write::documents::DocumentWriter;
-use crate::write::{Writer, attachments, expiry, lock};
+use crate::write::{Writer, attachments, expiry, lock, store_move};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
@@ -174,6 +174,11 @@ async fn write(
         }
         Method::DELETE => documents.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
+        _ if parameters.flag("move")?
+            && let Some(to) = parameters.text("store") =>
+        {
+            store_move::execute(api, &writer, to).await
+        }
         _ if parameters.flag("move")? => documents.shift().await,
         _ if parameters.flag("restore")? => {
             documents

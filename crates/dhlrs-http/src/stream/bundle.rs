@@ -14,15 +14,17 @@ use futures_util::{StreamExt, TryFutureExt, stream};
 use serde::Deserialize;
 
 use crate::access;
+use crate::read::groups::GroupTarget;
 use crate::request::body;
 use crate::request::parameters::Parameters;
-use crate::request::target::{Target, V2};
-use crate::response::event::{Data, Event};
+use crate::request::target::V2;
+use crate::response::event::{Data, Event, Events};
 use crate::response::failure::Failure;
 use crate::state::Api;
 use crate::state::stream_slots::reserve;
 use crate::stream::fan_out::follow;
 use crate::stream::of_events;
+use crate::stream::query::follow_group;
 
 /// The maximum number of URLs in one stream.
 const SUBSCRIPTIONS_MAX: usize = 1_024;
@@ -58,8 +60,7 @@ pub(crate) async fn open(
         .map(|(number, Wanted { url, after })| {
             let (api, principal) = (api.clone(), principal.clone());
             let begin = async move {
-                let (target, parameters) = parse(&api, &principal, &url).await?;
-                let events = follow(&api, target, &parameters, after.as_deref()).await?;
+                let events = subscribe(&api, &principal, &url, after.as_deref()).await?;
                 let open = Event::new("open", None, Data::Text("null".into()));
                 Ok(stream::iter([Ok(open)]).chain(events))
             };
@@ -79,11 +80,12 @@ pub(crate) async fn open(
     Ok(of_events(reserve(api, request)?, stream::select_all(all)))
 }
 
-async fn parse(
-    api: &Api,
+async fn subscribe(
+    api: &Arc<Api>,
     principal: &Arc<Principal>,
     url: &str,
-) -> Result<(Target, Parameters), Failure> {
+    after: Option<&str>,
+) -> Result<Events, Failure> {
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let segments = Vec::from_iter(path.strip_prefix(V2).unwrap_or_default().split('/').take(6));
     if !matches!(
@@ -94,10 +96,14 @@ async fn parse(
             "each subscribed URL must begin with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
         ));
     }
+    if let Some(group) = GroupTarget::parse(api, principal, path)? {
+        return Box::pin(follow_group(api, &group, &Parameters::parse(Some(query))?)).await;
+    }
     let mut target = access::target(principal, path, api.node.name())?;
     target.create_if_new(&api.node, principal, false).await?;
     target.settle(&api.node, principal).await?;
     target.read_by(principal, false);
     access::check_place(principal, Right::Read, &target, &target.prefix())?;
-    Ok((target, Parameters::parse(Some(query))?))
+    let parameters = Parameters::parse(Some(query))?;
+    Ok(follow(api, target, &parameters, after).await?.boxed())
 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use dhlrs_node::{Error, SearchBuilder, SearchFollower, Watch, WatchEvent};
-use dhlrs_wire::{RefusalKind, Revision};
+use dhlrs_wire::{RefusalKind, Revision, View};
 use futures_util::{StreamExt, TryFutureExt, stream};
 
+use crate::read::groups::GroupTarget;
 use crate::read::{Reader, search};
+use crate::request::parameters::Parameters;
 use crate::response::event::{Data, Event, Events};
 use crate::response::failure::Failure;
 use crate::response::spool::Spool;
@@ -41,6 +43,29 @@ pub(super) async fn follow(
         begin.await
     };
     Ok(after_change.try_flatten_stream().boxed())
+}
+
+/// Follows a query in several stores. Such a stream has no revisions, so it always begins with its state.
+pub(super) async fn follow_group(
+    api: &Arc<Api>,
+    group: &GroupTarget,
+    parameters: &Parameters,
+) -> Result<Events, Failure> {
+    let (search, reader) = group.search(parameters, View::Cached, &["whole", "live"])?;
+    let results = (search.follow().await?, api.clone(), reader);
+    let events = stream::try_unfold(results, |(mut results, api, reader)| async move {
+        let Some(hits) = results.next().await.transpose()? else {
+            return Ok(None);
+        };
+        let state = search::document(hits, &reader, Spool::new(&api.room))?;
+        let event = Event::new(
+            "state",
+            state.revision,
+            Data::Spooled(state.json.into_line()),
+        );
+        Ok(Some((event, (results, api, reader))))
+    });
+    Ok(events.boxed())
 }
 
 async fn begin(

@@ -9,11 +9,11 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Precondition, Value};
-use dhlrs_blob::BLOB_BYTES_MAX;
+use dhlrs_blob::{BLOB_BYTES_MAX, BlobHash};
 use dhlrs_node::{AttachBuilder, Error, Fetched, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{Extra, RefusalKind, View, WriteOutcome};
+use dhlrs_wire::{Extra, RefusalKind, Revision, View, WriteOutcome};
 use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, DuplexStream};
@@ -155,28 +155,25 @@ pub(crate) async fn download(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    parameters.only(&["attachment"])?;
+    parameters.only(&["attachment", "hash"])?;
     let (store, path) = (target.handle(&api.node), target.bag_node()?);
-    let reading = store
-        .get(path)
-        .view(View::Stored)
-        .await?
-        .ok_or_else(|| missing(target))?;
-    let text = |name| reading.attributes().get(name).and_then(Value::as_text);
-    let (Some(hash), Some(&Value::Int(size))) = (text(BLOB), reading.attributes().get("size"))
-    else {
+    let wanted: Option<BlobHash> = parameters.parsed("hash")?;
+    let (revision, attributes) = if wanted.is_some() {
+        let mut fetch = store.fetch(path, tokio::io::sink()).blob(wanted);
+        (Revision::NONE, fetch.attributes().await?)
+    } else {
+        let reading = store.get(path).view(View::Stored).await?;
+        let reading = reading.ok_or_else(|| missing(target))?;
+        (reading.revision, reading.row.attributes)
+    };
+    let text = |name| attributes.get(name).and_then(Value::as_text);
+    let (Some(hash), Some(&Value::Int(size))) = (text(BLOB), attributes.get("size")) else {
         return Err(Failure::refused(
             RefusalKind::Missing,
             format!("{path}: nothing is attached to it"),
         ));
     };
-    let (tag, size) = (
-        Tag {
-            revision: reading.revision,
-            hash,
-        },
-        size.unsigned_abs(),
-    );
+    let (tag, size) = (Tag { revision, hash }, size.unsigned_abs());
     if let Some(answer) = tag.not_modified(request) {
         return Ok(answer);
     }
@@ -197,7 +194,7 @@ pub(crate) async fn download(
     let body = match request.method {
         Method::HEAD => Body::empty(),
         _ => {
-            Download::new(&store, path, hash, start..end)
+            Download::new(&store, path, (hash, wanted), start..end)
                 .into_body()
                 .await?
         }
@@ -265,11 +262,23 @@ struct Download {
 }
 
 impl Download {
-    fn new(store: &StoreHandle, path: &Path<'static>, hash: &str, bytes: Range<u64>) -> Self {
+    /// `wanted` is the hash that the caller has given. `None`: the caller wants the bag node's own attachment.
+    fn new(
+        store: &StoreHandle,
+        path: &Path<'static>,
+        (hash, wanted): (&str, Option<BlobHash>),
+        bytes: Range<u64>,
+    ) -> Self {
         let left_bytes = bytes.end - bytes.start;
         let (pipe, to) = tokio::io::duplex(PIECE_BYTES_MAX);
         Self {
-            fetch: maybe_done(store.fetch(path, to).range(bytes).into_future()),
+            fetch: maybe_done(
+                store
+                    .fetch(path, to)
+                    .blob(wanted)
+                    .range(bytes)
+                    .into_future(),
+            ),
             pipe: Some(pipe),
             hash: hash.to_owned(),
             left_bytes,

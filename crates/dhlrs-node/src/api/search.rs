@@ -1,5 +1,6 @@
 //! Searches: the records at a pattern, filtered and sorted by their store.
 
+mod group;
 mod hits;
 mod live_query;
 mod removal;
@@ -14,6 +15,7 @@ use dhlrs_wire::{
     Search, SearchPurpose, Searched, Selection,
 };
 use futures_util::future::BoxFuture;
+use group::Merge;
 pub use hits::{Hit, Hits};
 pub use live_query::{FollowedSearch, SearchFollower};
 pub use removal::Removed;
@@ -21,6 +23,7 @@ pub use stream::HitStream;
 
 use crate::api::conversions::IntoSelection;
 use crate::api::read::rows::RowStream;
+use crate::api::store_group::StoreGroup;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::{Error, ErrorKind};
 
@@ -37,6 +40,30 @@ impl StoreHandle {
     /// # Ok(()) }
     /// ```
     pub fn search(&self, pattern: impl IntoSelection) -> SearchBuilder {
+        SearchBuilder::new(SearchTarget::Store(self.clone()), pattern)
+    }
+}
+
+/// A pending search.
+#[derive(Clone, Debug)]
+#[must_use = "nothing is searched until this is awaited"]
+pub struct SearchBuilder {
+    target: SearchTarget,
+    search: Result<Search, Error>,
+    /// The limit that the caller has set.
+    limit: Option<usize>,
+    timeout: Duration,
+    is_default_timeout: bool,
+}
+
+#[derive(Clone, Debug)]
+enum SearchTarget {
+    Store(StoreHandle),
+    Group(StoreGroup),
+}
+
+impl SearchBuilder {
+    fn new(target: SearchTarget, pattern: impl IntoSelection) -> Self {
         let search = match pattern.into_selection() {
             Ok(Selection::Pattern(pattern)) if pattern.as_path().is_none() => Ok(Search {
                 pattern,
@@ -58,29 +85,15 @@ impl StoreHandle {
             )),
             Err(error) => Err(error.into()),
         };
-        SearchBuilder {
-            handle: self.clone(),
+        Self {
+            target,
             search,
             limit: None,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
             is_default_timeout: true,
         }
     }
-}
 
-/// A pending search.
-#[derive(Clone, Debug)]
-#[must_use = "nothing is searched until this is awaited"]
-pub struct SearchBuilder {
-    handle: StoreHandle,
-    search: Result<Search, Error>,
-    /// The limit that the caller has set.
-    limit: Option<usize>,
-    timeout: Duration,
-    is_default_timeout: bool,
-}
-
-impl SearchBuilder {
     /// Keeps the records for which this expression of the rule language is true, such as `total > $least`. If called
     /// several times, all expressions must be true.
     pub fn filter(self, expression: &str) -> Self {
@@ -122,6 +135,7 @@ impl SearchBuilder {
     /// if the store would refuse the removal.
     #[doc(hidden)]
     pub async fn for_removal(self) -> Result<Self, Error> {
+        self.store()?;
         let search = self
             .shallow()
             .with(|search| search.purpose = SearchPurpose::Removal);
@@ -175,7 +189,20 @@ impl SearchBuilder {
     /// Like `await`, but does not log the notes.
     #[doc(hidden)]
     pub async fn ask(self) -> Result<Hits, Error> {
-        self.ask_as(None).await
+        match &self.target {
+            SearchTarget::Store(_) => self.ask_as(None).await,
+            SearchTarget::Group(group) => Box::pin(Merge::new(group, &self)?.ask()).await,
+        }
+    }
+
+    fn store(&self) -> Result<&StoreHandle, Error> {
+        match &self.target {
+            SearchTarget::Store(store) => Ok(store),
+            SearchTarget::Group(group) => {
+                let message = format!("this call needs one store, not {}", group.prefix);
+                Err(Refusal::new(RefusalKind::Invalid, message).into())
+            }
+        }
     }
 
     /// Runs the search. `token` identifies the live query that the search belongs to, if any.
@@ -189,10 +216,11 @@ impl SearchBuilder {
             count,
             after,
             notes,
+            has_records,
             json_rows,
         } = searched;
         let revision = page.revision;
-        let records = Hit::all(RowStream::new(self.handle, self.timeout, page)).await?;
+        let records = Hit::all(RowStream::new(self.store()?.clone(), self.timeout, page)).await?;
         Ok(Hits {
             records,
             json_rows,
@@ -203,6 +231,7 @@ impl SearchBuilder {
             note_details: notes,
             revision,
             limit: self.limit,
+            has_records,
         })
     }
 
@@ -212,7 +241,7 @@ impl SearchBuilder {
             Some(token) => Request::SearchAgain(Box::new(LiveSearch { token, search })),
             None => Request::Search(Box::new(search)),
         };
-        let Reply::Searched(searched) = self.handle.ask(request, self.timeout).await? else {
+        let Reply::Searched(searched) = self.store()?.ask(request, self.timeout).await? else {
             return Err(Error::unexpected());
         };
         Ok(*searched)
@@ -246,7 +275,10 @@ impl IntoFuture for SearchBuilder {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let shared = self.handle.shared.clone();
+            let shared = match &self.target {
+                SearchTarget::Store(store) => store.shared.clone(),
+                SearchTarget::Group(group) => group.shared.clone(),
+            };
             let hits = self.ask().await?;
             shared.notes.log(&hits.note_details);
             Ok(hits)

@@ -13,7 +13,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Bindings;
 use dhlrs_wire::{Answer, ProblemKind, Refusal, RefusalKind, Reply, Request, Revision};
 use futures_util::FutureExt;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{RwLock, broadcast, mpsc, oneshot, watch};
 
 use crate::disk::usage::DiskUsage;
 use crate::error::{Error, ErrorKind};
@@ -27,6 +27,9 @@ use crate::mailbox::turn_times::TurnTimes;
 use crate::mailbox::turns::Turns;
 use crate::mailbox::update_queues::UpdateQueues;
 use crate::supervisor::Supervisor;
+
+/// The capacity of [`Shared::publications`]. A receiver that falls further behind compares the revisions of all stores.
+pub(crate) const PUBLICATIONS_MAX: usize = 1_024;
 
 /// The tree that the readers of a store see.
 #[derive(Clone, Debug)]
@@ -100,6 +103,10 @@ pub(crate) struct Shared {
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) published: Readers,
     pub(crate) templates: Arc<Templates>,
+    /// The name of each store that publishes a tree.
+    pub(crate) publications: broadcast::Sender<StoreName>,
+    /// A move holds this lock while its record may be in two stores. A search in several stores shares it.
+    pub(crate) moving: RwLock<()>,
     /// `None`: the node has no data directory on a disk.
     pub(crate) disk_usage: Option<Arc<DiskUsage>>,
     pub(crate) turns: Turns,

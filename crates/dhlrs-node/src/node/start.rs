@@ -24,6 +24,7 @@ use crate::admin::history::Upkeep;
 use crate::admin::joined::Joined;
 use crate::admin::kept_options::KeptOptions;
 use crate::admin::memory::follow_system_memory;
+use crate::admin::moves::Mover;
 use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::rights::Rights;
 use crate::admin::store_tasks::serve_templates;
@@ -44,7 +45,7 @@ use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::{AdminCall, COMMANDS_MAX};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::principals::Principals;
-use crate::mailbox::shared::{Readers, Shared};
+use crate::mailbox::shared::{PUBLICATIONS_MAX, Readers, Shared};
 use crate::mailbox::signals::Signals;
 use crate::mailbox::strong_port::{StrongPort, StrongPorts};
 use crate::mailbox::turn_times::TurnTimes;
@@ -135,7 +136,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let parts = DriverParts {
         engine,
         key: identity.key(),
-        data,
+        data: data.clone(),
         resolvable,
         inviter: joined.as_ref().and_then(|joined| joined.url.key()),
     };
@@ -179,10 +180,13 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     {
         outside.service("the upkeep of the rights", upkeep.run());
     }
+    let (mut mover, moves) = Mover::new(stores.node.clone(), data);
     outside.service(
         "the administration",
-        Administration::new(stores.clone(), access, kept).run(ends.admin_calls),
+        Administration::new(stores.clone(), access, kept, moves).run(ends.admin_calls),
     );
+    Box::pin(mover.resume()).await;
+    outside.task("the moves between stores", mover.run());
     spawn_history_upkeep(&mut outside, &builder, &stores.node);
     if let Some(dir) = real_dir(&builder)
         .filter(|_| joined.is_some())
@@ -445,6 +449,8 @@ fn wire_driver(
         calls: calls.clone(),
         published: opener.readers.clone(),
         templates: plan.templates.clone(),
+        publications: tokio::sync::broadcast::Sender::new(PUBLICATIONS_MAX),
+        moving: Default::default(),
         reloads: watch::Sender::default(),
         releases: watch::Sender::default(),
         acknowledged: ports
@@ -471,6 +477,7 @@ fn wire_driver(
 
         opening: BTreeMap::new(),
         published: BTreeMap::new(),
+        publications: shared.publications.clone(),
         neighbours: neighbours.clone(),
         resolvers: ResolverTasks::new(take(&mut builder.code)),
         functions: FunctionTasks::new(take(&mut builder.functions)),

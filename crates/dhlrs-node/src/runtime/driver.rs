@@ -72,6 +72,7 @@ pub(crate) struct Driver {
     /// Receives the result once the store's log has been read.
     pub(crate) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
     pub(crate) published: BTreeMap<StoreName, watch::Sender<Published>>,
+    pub(crate) publications: tokio::sync::broadcast::Sender<StoreName>,
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,

@@ -270,6 +270,8 @@ impl Driver {
             published.answers_reads =
                 store.role().is_none() && !store.is_mirror() && !store.has_overdue();
         });
+        // Sending fails if no live query listens.
+        let _ = self.publications.send(name.clone());
         if collects && !collected || has_attached {
             self.opener.readers.notify();
         }

@@ -15,6 +15,12 @@ impl Store {
         self.state.tickets.sync_within_ms = Some(within_ms);
     }
 
+    /// Whether the store acknowledges writes before their sync.
+    #[must_use]
+    pub const fn defers_syncs(&self) -> bool {
+        self.state.tickets.sync_within_ms.is_some()
+    }
+
     /// Records that a power loss may have removed unsynced commit groups from the log. Call it before the log is read.
     pub const fn note_power_cut(&mut self) {
         self.state.follows_power_cut |= !self.state.was_open;

@@ -137,6 +137,7 @@ impl Store {
             // The engine splits a list of writes.
             Request::Status { .. }
             | Request::Roster(_)
+            | Request::Stores(_)
             | Request::Admin(_)
             | Request::Names { .. }
             | Request::Blob(_)

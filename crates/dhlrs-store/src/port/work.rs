@@ -104,6 +104,7 @@ pub(crate) struct Outcome {
     pub(crate) count: Option<u64>,
     pub(crate) after: Option<String>,
     pub(crate) notes: Vec<Note>,
+    pub(crate) has_records: bool,
     pub(crate) extent: Extent,
     /// A field whose index would have helped. `None`: there is no such field, or the search was fast.
     pub(crate) unindexed_field: Option<String>,

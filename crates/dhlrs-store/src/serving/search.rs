@@ -3,7 +3,7 @@
 
 pub(crate) mod check_failures;
 mod criteria;
-mod cursor;
+pub(crate) mod cursor;
 pub(crate) mod index;
 pub(crate) mod indexes;
 mod lazy_fields;
@@ -149,6 +149,7 @@ impl Searches {
                     count: outcome.count,
                     after: outcome.after,
                     notes: outcome.notes,
+                    has_records: outcome.has_records,
                 }))
             });
             out.push(Output::Answer { id, result });

@@ -7,7 +7,7 @@ use dhlrs_path::{NodeName, StoreName};
 use serde::{Deserialize, Serialize};
 
 use super::{Holder, KeyLine, KeyRights, Permit, PermitPlace, Principal};
-use crate::{BackupPage, BackupRequest, Refusal, text};
+use crate::{BackupPage, BackupRequest, RecordMove, Refusal, WriteOutcome, text};
 
 const ENROLMENT: Domain = Domain::new("dhlrs 1 enrolment");
 
@@ -84,6 +84,8 @@ pub enum AdminRequest {
         #[serde(with = "text")]
         name: StoreName,
     },
+    /// Needs the right to write the record in both stores, instead of the rights of an admin.
+    Move(Box<RecordMove>),
 }
 
 /// An edit of the access file. Edits are idempotent.
@@ -104,7 +106,7 @@ pub enum AccessEdit {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AdminReply {
     Lines(#[serde(with = "text::list")] Vec<KeyLine>),
     Edited(AccessChange),
@@ -123,6 +125,8 @@ pub enum AdminReply {
     /// One sentence for each line.
     UnmetLines(Vec<String>),
     Backup(BackupPage),
+    /// The outcome of the removal from the source.
+    Moved(WriteOutcome),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -192,7 +196,7 @@ impl AdminRequest {
             .is_ok()
     }
 
-    /// Whether the request requires admin rights. Requests that concern only the caller's own access-file lines do not.
+    /// Whether the request requires admin rights. Moves, and requests that concern only the caller's own access-file lines, do not.
     #[must_use]
     pub const fn needs_admin(&self) -> bool {
         !matches!(
@@ -202,6 +206,7 @@ impl AdminRequest {
                 | Self::Welcome
                 | Self::WelcomeBrowser
                 | Self::Leave
+                | Self::Move(_)
         )
     }
 }

@@ -6,7 +6,7 @@ use dhlrs_bag::marks;
 use dhlrs_path::{Path, StoreName};
 use serde::{Deserialize, Serialize};
 
-use super::{Permit, Right};
+use super::{Permit, PermitPlace, Right, StorePrefix, StoreSelector};
 use crate::text;
 
 /// A caller's identity and rights, as known to the node that first receives its request.
@@ -206,6 +206,26 @@ impl<'a> AccessScope<'a> {
             Some(path) => Err(format!("{right} {store}/{path}")),
             None => Ok(()),
         }
+    }
+
+    /// Like [`check`](Self::check), for all stores that can have a prefix.
+    ///
+    /// # Errors
+    ///
+    /// As [`check`](Self::check).
+    pub fn check_all(self, prefix: &StorePrefix, path: &Path<'_>) -> Result<(), String> {
+        let wanted = PermitPlace {
+            store: StoreSelector::Prefix(prefix.clone()),
+            path: path.without_query().into_owned(),
+        };
+        let mut places = self.permits().flat_map(|permit| &permit.places);
+        if self.has_all_stores() || places.any(|place| place.includes(&wanted)) {
+            return Ok(());
+        }
+        Err(format!(
+            "{} {wanted}: that needs a scope with this prefix",
+            self.right
+        ))
     }
 
     #[must_use]

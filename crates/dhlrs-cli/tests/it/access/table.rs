@@ -2,6 +2,7 @@
 //!
 //! The tests `rights` of `dhlrs-engine` send each variant of the wire, also those for grants, mirrors and further pages.
 
+mod groups;
 mod history;
 mod links;
 mod templates;

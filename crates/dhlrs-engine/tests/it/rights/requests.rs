@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 41;
+pub(super) const VARIANTS: usize = 42;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -74,6 +74,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::AcceptSource => 38,
         R::Rights(_) => 39,
         R::File { .. } => 40,
+        R::Stores(_) => 41,
     }
 }
 
@@ -132,6 +133,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (Admin, R::Backlogs { action: BacklogAction::Dismiss, target: None }),
         (Reads(Path), R::Backlogs { action: BacklogAction::Show, target: None }),
         (Reads(Path), R::IsReplica),
+        (Reads(AllStores), R::Stores(Box::new(dhlrs_wire::StoresWanted { prefix: "o*".parse().unwrap(), path: mine(), after: None }))),
         (Reads(Path), R::NextPage(cursor)),
         (Reads(Path), R::NextChanges(cursor)),
         (Reads(Path), R::EndRead { read: 1 }),

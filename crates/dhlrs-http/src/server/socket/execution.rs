@@ -17,6 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use crate::access;
+use crate::request::target::decoded;
 use crate::response::failure::Failure;
 use crate::server::call::{Call, look_up};
 use crate::server::routes::{Route, admit, dispatch, unknown};
@@ -193,12 +194,13 @@ impl LocalReads {
             .strip_prefix("/v2/stores/")
             .filter(|_| call.is_read())?;
         let (name, url) = url.split_once('/')?;
+        let name = decoded(name).ok()?;
         if self
             .store
             .as_ref()
             .is_none_or(|(store, ..)| store.store().as_str() != name)
         {
-            let store = StoreAddress::new(api.node.name().clone(), StoreName::new(name).ok()?);
+            let store = StoreAddress::new(api.node.name().clone(), StoreName::new(&name).ok()?);
             let tree = api.node.handle(&store).local_tree()?;
             let headers = format!(r#"{{"etag":"\"{}\""}}"#, tree.revision());
             self.store = Some((store, tree, headers));

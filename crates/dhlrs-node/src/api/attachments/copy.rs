@@ -1,11 +1,25 @@
 //! Copies an attached file from one process to another.
 
 use dhlrs_blob::BlobId;
+use dhlrs_path::Path;
 use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind};
 
 use crate::api::attachments::fetch::Patience;
-use crate::api::store_handle::StoreHandle;
+use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
 use crate::error::Error;
+
+/// Like [`copy_blob`], but `from` first fetches a blob that it lacks.
+pub(crate) async fn fetch_and_copy_blob(
+    from: &StoreHandle,
+    to: &StoreHandle,
+    id: BlobId,
+) -> Result<(), Error> {
+    if !from.has_attachment(id).await? {
+        let fetch = from.fetch(Path::ROOT, tokio::io::sink());
+        fetch.timeout(DEFAULT_TIMEOUT).transfer(id).await?;
+    }
+    copy_blob(from, to, id).await
+}
 
 /// Sends the pieces that `to` lacks. A later call resumes an interrupted copy.
 pub(crate) async fn copy_blob(

@@ -145,8 +145,9 @@ impl FetchBuilder<'_> {
         flushed.map_err(|error| Error::caused_by(ErrorKind::Io, error))
     }
 
-    /// Reads the description of the blob from the bag node's attributes.
-    async fn name(&mut self) -> Result<Fetched, Error> {
+    /// Reads the attributes that describe the requested file.
+    #[doc(hidden)]
+    pub async fn attributes(&mut self) -> Result<Attributes, Error> {
         let path = self.path.clone()?;
         let address = format!("{}/{path}", self.handle.address);
         let missing = |what: &str| Refusal::new(RefusalKind::Missing, format!("{address}: {what}"));
@@ -176,8 +177,19 @@ impl FetchBuilder<'_> {
                 missing("neither its attachment nor a concurrently attached file has this hash")
             })?);
         }
-        let attributes = &attributes.ok_or_else(|| missing("there is nothing"))?;
-        let hash = text(attributes, BLOB).ok_or_else(|| missing("nothing is attached to it"))?;
+        Ok(attributes.ok_or_else(|| missing("there is nothing"))?)
+    }
+
+    /// Reads the description of the blob.
+    async fn name(&mut self) -> Result<Fetched, Error> {
+        let attributes = &self.attributes().await?;
+        let address = format!("{}/{}", self.handle.address, self.path.clone()?);
+        let hash = text(attributes, BLOB).ok_or_else(|| {
+            Refusal::new(
+                RefusalKind::Missing,
+                format!("{address}: nothing is attached to it"),
+            )
+        })?;
         let size_bytes = match attributes.get(SIZE) {
             Some(Value::Int(size)) => u64::try_from(*size).ok(),
             _ => None,

@@ -1,8 +1,9 @@
 //! The result of a search.
 
+use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::{Attributes, BranchBuilder, Content};
 use dhlrs_json::document::{content_json, last_label, record_json};
-use dhlrs_path::Path;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::{Note, ReadRow, Refusal, RefusalKind, Revision};
 use serde::de::DeserializeOwned;
 
@@ -24,19 +25,23 @@ pub struct Hits {
     pub after: Option<String>,
     /// Likely mistakes: a field that no record has, or a type mismatch.
     pub note_details: Vec<Note>,
-    /// The revision that was searched.
+    /// The revision that was searched. For a [group of stores](crate::StoreGroup), it is all zeros.
     pub revision: Revision,
     /// See [`SearchBuilder::preferring_json`](super::SearchBuilder::preferring_json).
     #[doc(hidden)]
     pub json_rows: Vec<u8>,
     /// The limit that the caller has set.
     pub(super) limit: Option<usize>,
+    /// Whether the pattern has any match, regardless of the filter.
+    pub(super) has_records: bool,
 }
 
 /// One record.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Hit {
+    /// The record's store, in the result of a [group of stores](crate::StoreGroup). `None`: the search was in one store.
+    pub store: Option<StoreName>,
     /// The record's path in the store.
     pub path: Path<'static>,
     /// The record's value or fields.
@@ -65,8 +70,13 @@ impl Hits {
 
     /// Whether a reader of both results would see a difference.
     pub(super) fn differs_from(&self, other: &Self) -> bool {
-        fn shown(hit: &Hit) -> (&Path<'static>, &Content, &Attributes) {
-            (&hit.path, &hit.content, &hit.row.attributes)
+        fn shown(hit: &Hit) -> (Option<&StoreName>, &Path<'static>, &Content, &Attributes) {
+            (
+                hit.store.as_ref(),
+                &hit.path,
+                &hit.content,
+                &hit.row.attributes,
+            )
         }
         self.count != other.count
             || self.more != other.more
@@ -101,11 +111,15 @@ impl Hit {
         last_label(&self.path)
     }
 
-    /// Formats the record as the row `{"path","label","value"}` of the command line.
+    /// Formats the record as the row `{"path","label","value"}` of the command line. The row of a group begins with `store`.
     #[doc(hidden)]
     #[must_use]
     pub fn row_json(&self) -> String {
-        record_json(&self.path, &self.to_json())
+        let mut row = record_json(&self.path, &self.to_json());
+        if let Some(store) = &self.store {
+            row.insert_str(1, &format!(r#""store":{},"#, text_to_json(store.as_str())));
+        }
+        row
     }
 
     pub(super) async fn all(mut rows: RowStream) -> Result<Vec<Self>, Error> {
@@ -124,6 +138,7 @@ impl Hit {
                 .clone()
                 .map_or_else(|| branch.finish().into(), Content::Value);
             hits.push(Self {
+                store: None,
                 path: row.name.parse()?,
                 content,
                 row,

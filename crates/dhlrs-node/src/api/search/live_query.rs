@@ -13,7 +13,7 @@ use dhlrs_wire::{LiveSearch, Refusal, RefusalKind, Revision, Search};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::time::{Instant, sleep_until};
 
-use super::{Hits, SearchBuilder};
+use super::{Hits, Merge, SearchBuilder, SearchTarget};
 use crate::api::read::follow::{RETRY_MS_MAX, RETRY_MS_MIN};
 use crate::api::read::watch::{Watch, WatchEvent};
 use crate::entropy::random_bytes;
@@ -33,6 +33,9 @@ impl SearchBuilder {
     ///
     /// The errors of the search, and of a watch.
     pub async fn follow(self) -> Result<FollowedSearch, Error> {
+        if let SearchTarget::Group(group) = &self.target {
+            return Box::pin(Merge::new(group, &self)?.follow()).await;
+        }
         // Report an invalid expression once, here, instead of with every result.
         let probe = Search {
             limit: 0,
@@ -81,9 +84,12 @@ pub struct FollowedSearch {
 
 impl FollowedSearch {
     fn new(follower: SearchFollower) -> Self {
-        let results = stream::unfold(follower, async |mut follower| {
+        Self::of(stream::unfold(follower, async |mut follower| {
             Some((follower.next().await?, follower))
-        });
+        }))
+    }
+
+    pub(super) fn of(results: impl Stream<Item = Result<Hits, Error>> + Send + 'static) -> Self {
         Self {
             results: Mutex::new(results.fuse().boxed()),
         }
@@ -237,7 +243,7 @@ impl Notices {
             random_bytes().map_err(|error| Refusal::new(RefusalKind::Unavailable, error))?;
         let token = u64::from_le_bytes(std::array::from_fn(|at| random[at]));
         let watch = builder
-            .handle
+            .store()?
             .watch(&around)
             .ends_if_away(ends_if_away)
             .timeout(builder.timeout)

@@ -77,7 +77,7 @@ impl SearchBuilder {
             })
         });
         let mut write = self
-            .handle
+            .store()?
             .transaction(removals.collect())
             .timeout(self.timeout);
         if let Some(reason) = reason {

@@ -1,11 +1,13 @@
 //! The position at which a search resumes. The caller holds the cursor, which therefore works on any replica and never
 //! expires.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
 use dhlrs_bag::{BagNode, NodeId, Tree, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, RefusalKind, Search};
+use dhlrs_rules::SortOrder;
+use dhlrs_wire::{Refusal, RefusalKind, Search, SearchPurpose};
 use serde::{Deserialize, Serialize};
 
 use super::order::{label_of, path_order};
@@ -16,8 +18,9 @@ const CURSOR_BYTES_MAX: usize = 3_500;
 /// The number of records that a cursor remembers on each side of its position.
 const NEIGHBOURS: usize = 3;
 
+/// The position of a record in the result of a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Cursor {
+pub struct Cursor {
     /// A hash of the pattern and the order.
     search: [u8; 4],
     /// The last returned record, and its sort values.
@@ -26,6 +29,9 @@ pub(crate) struct Cursor {
     /// For tree order: the records before and after the position, nearest first.
     before: Vec<NodeId>,
     behind: Vec<NodeId>,
+    /// Whether a sorted search also returns the record at this position.
+    #[serde(skip)]
+    pub(super) is_included: bool,
 }
 
 impl Cursor {
@@ -42,6 +48,7 @@ impl Cursor {
             values,
             before: Vec::new(),
             behind: Vec::new(),
+            is_included: false,
         };
         if search.sort.is_none()
             && let Some(place) = records.place_of(tree, last.id())
@@ -58,12 +65,26 @@ impl Cursor {
             };
             (cursor.before, cursor.behind) = (ids(0..gap, true), ids(gap..records.len(), false));
         }
-        let bytes = dhlrs_codec::encode(&cursor, CURSOR_BYTES_MAX)
+        cursor.text()
+    }
+
+    /// Returns the text that [`parse`](Self::parse) reads.
+    ///
+    /// # Errors
+    ///
+    /// The cursor is too large for a URL.
+    pub fn text(&self) -> Result<String, Refusal> {
+        let bytes = dhlrs_codec::encode(self, CURSOR_BYTES_MAX)
             .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
         Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    pub(super) fn parse(search: &Search, text: &str) -> Result<Self, Refusal> {
+    /// Reads the cursor of a search.
+    ///
+    /// # Errors
+    ///
+    /// The text is not a cursor of a search with this pattern and order.
+    pub fn parse(search: &Search, text: &str) -> Result<Self, Refusal> {
         let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
         let bytes: Option<Vec<u8>> = (0..text.len()).step_by(2).map(byte).collect();
         let cursor =
@@ -73,9 +94,21 @@ impl Cursor {
                 && cursor.before.len().max(cursor.behind.len()) <= NEIGHBOURS
         };
         let message = "`after` is not a cursor of a query with this pattern and order";
-        cursor
+        let mut cursor = cursor
             .filter(fits)
-            .ok_or_else(|| Refusal::new(RefusalKind::Invalid, message))
+            .ok_or_else(|| Refusal::new(RefusalKind::Invalid, message))?;
+        cursor.is_included = search.purpose
+            == SearchPurpose::Part {
+                includes_cursor: true,
+            };
+        Ok(cursor)
+    }
+
+    /// Compares two cursors of a sorted search, in ascending order.
+    #[must_use]
+    pub fn compare(&self, other: &Self, keys: &SortOrder) -> Ordering {
+        keys.compare(&self.values, &other.values)
+            .then_with(|| path_order(&self.path(), &other.path()))
     }
 
     pub(super) fn path(&self) -> Path<'_> {

@@ -56,10 +56,11 @@ impl<'a> Leaders<'a> {
             return;
         }
         let is_new = |cursor: &Cursor| {
-            self.keys
+            let order = self
+                .keys
                 .compare(values, &cursor.values)
-                .then_with(|| path_order(&record.path(), &cursor.path()))
-                == later
+                .then_with(|| path_order(&record.path(), &cursor.path()));
+            order == later || order.is_eq() && cursor.is_included
         };
         if self.cursor.as_ref().is_none_or(is_new) {
             self.kept.push((record, values.to_vec()));

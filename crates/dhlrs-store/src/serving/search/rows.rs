@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::formats::{append_document, append_text};
-use dhlrs_bag::{BagNode, List, Value, marks};
+use dhlrs_bag::{Attributes, BagNode, List, Value, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 
@@ -80,8 +80,12 @@ impl Rows {
         })
     }
 
-    /// Adds a whole record, or returns `false` if there is no room for it.
-    pub(super) fn push(&mut self, record: BagNode<'_>) -> Result<bool, Refusal> {
+    /// Adds a whole record, or returns `false` if there is no room for it. A cursor follows as a row of its own.
+    pub(super) fn push(
+        &mut self,
+        record: BagNode<'_>,
+        cursor: Option<String>,
+    ) -> Result<bool, Refusal> {
         let path = record.path();
         let mut rows = vec![row(&record, 0, path.to_string(), View::Cached)];
         self.bytes += rows[0].encoded_bytes();
@@ -91,6 +95,15 @@ impl Rows {
             } else {
                 self.push_fields(record, &mut rows);
             }
+        }
+        if let Some(cursor) = cursor {
+            let row = ReadRow {
+                value: Some(cursor.as_str().into()),
+                attributes: Attributes::new(),
+                ..row(&record, 0, path.to_string(), View::Cached)
+            };
+            self.bytes += row.encoded_bytes();
+            rows.push(row);
         }
         if self.bytes <= RESULT_BYTES_MAX {
             rows.into_iter().for_each(|row| self.add_to_page(row));

@@ -124,7 +124,13 @@ fn find(
     let wanted = limit.min(found.len());
     let json_rows = json_rows(search, found[..wanted].iter().map(|(record, _)| *record));
     let mut taken = if json_rows.is_some() { wanted } else { 0 };
-    while taken < wanted && rows.push(found[taken].0)? {
+    let is_part = matches!(search.purpose, SearchPurpose::Part { .. }) && search.sort.is_some();
+    for (record, values) in &found[taken..wanted] {
+        let cursor =
+            is_part.then(|| Cursor::after(search, tree, &records, *record, values.clone()));
+        if !rows.push(*record, cursor.transpose()?)? {
+            break;
+        }
         taken += 1;
     }
     if search.purpose == SearchPurpose::Whole && taken < found.len() {
@@ -181,6 +187,7 @@ fn find(
         count,
         after,
         notes,
+        has_records: records.len() > 0,
         extent,
         unindexed_field: wants_index
             .then(|| unindexed_field(&criteria, &conditions, shortcuts))

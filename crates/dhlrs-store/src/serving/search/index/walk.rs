@@ -52,7 +52,7 @@ impl<'a> SortedWalk<'a> {
         } else {
             self.span.start = run.start;
         }
-        if order.has_one_key() && !run.is_empty() {
+        if order.has_one_key() && !run.is_empty() && !(self.is_descending && cursor.is_included) {
             self.resumed = cursor.label().map(|label| (label, run));
         }
     }

@@ -1,0 +1,4 @@
+//! A dispatcher works in all stores with a prefix.
+
+mod moves;
+mod queries;
