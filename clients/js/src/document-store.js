@@ -326,7 +326,7 @@ export class DocumentStore {
    * store of the node.
    *
    * @param {Path} item
-   * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path, store?: string }} [options]
+   * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path, store?: string }} [given]
    * @returns {Promise<Written & { label: string, path: string }>}
    */
   async move(item, given = {}) {

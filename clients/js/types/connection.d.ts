@@ -5,7 +5,10 @@ export function connect(urls: string | URL | readonly (string | URL)[], options?
 export class Connection {
     /** @param {Nodes} nodes */
     constructor(nodes: Nodes);
-    /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */
+    /**
+     * @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. A name such as `tech-*` stands for all stores with that
+     *   prefix, and supports only queries and `conflicts`.
+     */
     store(address: string): DocumentStore;
     /** If `token` is a function, call this after a sign-in or a sign-out. Views then change at once, instead of within a second. */
     checkUser(): Promise<void>;

@@ -190,14 +190,16 @@ export class DocumentStore {
         path: string;
     }>;
     /**
-     * Moves an item within its list, or to the list `to`.
+     * Moves an item within its list, or to the list `to`. With `store`, it moves a record with its files to the same path of that
+     * store of the node.
      *
      * @param {Path} item
-     * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
+     * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path, store?: string }} [given]
      * @returns {Promise<Written & { label: string, path: string }>}
      */
-    move(item: Path, { to, at, before, after, ...options }?: Omit<WriteOptions, "ttlMs"> & Position & {
+    move(item: Path, given?: Omit<WriteOptions, "ttlMs"> & Position & {
         to?: Path;
+        store?: string;
     }): Promise<Written & {
         label: string;
         path: string;
@@ -248,10 +250,13 @@ export class DocumentStore {
      * Begins the download of an attachment. Read it with `arrayBuffer()`, `blob()`, `text()` or `body`.
      *
      * @param {Path} path
-     * @param {ReadOptions} [options] `signal` and the timeout hold until the download has begun.
+     * @param {ReadOptions & { hash?: string }} [options] `hash` selects a file of the conflict at `path`. `signal` and the timeout hold
+     *   until the download has begun.
      * @returns {Promise<Response>}
      */
-    fetch(path: Path, { signal }?: ReadOptions): Promise<Response>;
+    fetch(path: Path, { hash, signal }?: ReadOptions & {
+        hash?: string;
+    }): Promise<Response>;
     expire(path: Path, ttlMs: number | null, options?: ReadOptions & {
         held?: boolean;
     }): Promise<Written>;

@@ -27,7 +27,7 @@ export function foundOf(json: any, revision: string, pattern: string): Found;
 /**
  * @template [T=any] The type of a record.
  * @typedef {object} Found
- * @property {{ path: string, label: string, value: T }[]} rows
+ * @property {{ path: string, label: string, value: T, store?: string }[]} rows Only a query in several stores gives `store`.
  * @property {boolean} more Whether further records match, behind these rows.
  * @property {number | null} count
  * @property {string | null} after `null`: no further record matches, or the result is a followed one.
@@ -73,10 +73,14 @@ export type Query = {
     files?: boolean | undefined;
 };
 export type Found<T = any> = {
+    /**
+     * Only a query in several stores gives `store`.
+     */
     rows: {
         path: string;
         label: string;
         value: T;
+        store?: string;
     }[];
     /**
      * Whether further records match, behind these rows.

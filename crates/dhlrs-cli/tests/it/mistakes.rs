@@ -477,7 +477,7 @@ fn refusals_of_a_node_are_reported() {
         (3, "exists", "a", "another path"),
     );
     refused(
-        &["mv", "//main/b", "//copy/b"],
+        &["mv", "//main/b", "//copy/c"],
         (2, "usage", "another store", "export"),
     );
     refused(

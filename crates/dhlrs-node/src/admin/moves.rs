@@ -108,7 +108,18 @@ impl Mover {
             let message = "an earlier move waits for a store that is unavailable";
             return Err(Refusal::new(RefusalKind::Unavailable, message).into());
         }
-        self.execute(request).await
+        let RecordMove { from, to, .. } = request;
+        self.execute(request)
+            .await
+            .map_err(|error| match error.refusal() {
+                // The node's own message lists all stores.
+                Some(kind @ RefusalKind::NoStore) => Refusal::new(
+                    kind,
+                    format!("the node has no store {from}, or no store {to}"),
+                )
+                .into(),
+                _ => error,
+            })
     }
 
     async fn execute(&mut self, request: &RecordMove) -> Result<WriteOutcome, Error> {

@@ -121,6 +121,10 @@ async fn a_refused_move_changes_neither_store() {
     ] {
         let error = moving.await.unwrap_err();
         assert_eq!(error.refusal(), Some(kind), "{error}");
+        assert!(
+            kind != NoStore || !error.message().contains("tech-b"),
+            "{error}"
+        );
     }
     assert_eq!(
         (document(&a, "orders").await, document(&b, "orders").await),
@@ -237,8 +241,17 @@ fn a_late_edit_is_listed_at_the_old_store_with_its_photo() {
     let online = ["--connect", &base.url.clone()];
     let phone = serve(&world, "phone/main", &store, &online);
     base.dhlrs(&world, &["grant", "//tech-a", &phone.key]).ok();
-    base.dhlrs(&world, &["set", "//tech-a/orders.o1", r#"{"done":false}"#])
-        .ok();
+    base.dhlrs(
+        &world,
+        &[
+            "set",
+            "//tech-a/orders.o1",
+            r#"{"done":false}"#,
+            "--type",
+            "json",
+        ],
+    )
+    .ok();
     until("the phone has the order", || {
         phone
             .dhlrs(&world, &["get", "//tech-a/orders.o1.done"])
