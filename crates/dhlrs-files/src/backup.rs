@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use dhlrs_node::NodeError;
 use dhlrs_storage::file_names::{
-    ACCESS_BACKUP, ACCESS_COPY, LISTED_KEYS, LOCK, MESH_PREFIX, NODE_FILES,
+    ACCESS_BACKUP, ACCESS_COPY, LISTED_KEYS, LOCK, MESH_PREFIX, MOVE_LOCK, NODE_FILES,
 };
-use dhlrs_storage::{DataDir, OsVfs, StorageError};
+use dhlrs_storage::{DataDir, OsVfs, StorageError, without_moves};
 use dhlrs_wire::Revision;
 
 use crate::attached::attachments;
@@ -103,12 +103,11 @@ impl Backup {
             ));
         }
         check_empty(target)?;
-        data.back_up(target, &NODE_FILES, &mut |bytes| {
-            self.progress.advance(bytes)
-        })
-        .map_err(not_copied)?;
+        let mut copied = |bytes| self.progress.advance(bytes);
+        let back_up = || data.back_up(target, &NODE_FILES, &mut copied);
+        without_moves(data.dir(), back_up).map_err(not_copied)?;
         let is_left_out = |name: &String| {
-            ![LOCK, ACCESS_COPY, LISTED_KEYS].contains(&name.as_str())
+            ![LOCK, MOVE_LOCK, ACCESS_COPY, LISTED_KEYS].contains(&name.as_str())
                 && !name.starts_with(MESH_PREFIX)
                 && !name.ends_with(".tmp")
                 && !target.join(name).exists()

@@ -38,6 +38,8 @@ pub const TEMPLATES: &str = "templates";
 pub const MQTT_SESSIONS: &str = "mqtt-sessions";
 /// The move of a record between two stores that has begun, or null.
 pub const MOVE: &str = "move";
+/// The file whose lock a move holds, and backups share.
+pub const MOVE_LOCK: &str = "move-lock";
 /// The options of replicas that 0.1 saved. The first start moves them to [`SETUP`].
 pub const STORE_OPTIONS: &str = "store-options";
 /// The directory that has a subdirectory for each store.
@@ -56,7 +58,7 @@ pub const OLD: &str = "old";
 /// store's writes.
 pub const UNCOMPARED: &str = "uncompared";
 /// The files that hold the state of a node, apart from its stores.
-pub const NODE_FILES: [&str; 14] = [
+pub const NODE_FILES: [&str; 15] = [
     IDENTITY,
     FIRST_KEY,
     NAMES,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use dhlrs_engine::Input;
 use dhlrs_identity::PublicKey;
 use dhlrs_storage::file_names::{FIRST_KEY, IDENTITY, NODE_FILES, NODE_FOLDER};
-use dhlrs_storage::{BACKUP_PIECE_BYTES_MAX, DataDir, OsVfs, StorageError};
+use dhlrs_storage::{BACKUP_PIECE_BYTES_MAX, DataDir, OsVfs, StorageError, without_moves};
 use dhlrs_store::LogSource;
 use dhlrs_wire::access::AdminReply;
 use dhlrs_wire::{BackupPage, BackupPiece, BackupRequest, Refusal, RefusalKind};
@@ -186,7 +186,9 @@ impl Paging<'_> {
         let data = DataDir::beside(OsVfs::read_only(), top)?;
         let mut names = NODE_FILES.to_vec();
         names.retain(|name| ![IDENTITY, FIRST_KEY].contains(name));
-        data.read_backup(&names, &mut |file, bytes| self.add(file, bytes))?;
+        without_moves(top, || {
+            data.read_backup(&names, &mut |file, bytes| self.add(file, bytes))
+        })?;
         for (inner, _) in data.walk()? {
             let path = inner.dir().strip_prefix(top).unwrap_or(Path::new(""));
             let is_in_use = [Path::new(""), Path::new(NODE_FOLDER)].contains(&path);

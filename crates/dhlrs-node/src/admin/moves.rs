@@ -8,7 +8,8 @@ mod steps;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use dhlrs_storage::file_names::MOVE;
+use dhlrs_storage::file_names::{MOVE, MOVE_LOCK};
+use dhlrs_storage::{LockAttempt, OsLock, OsVfs, Vfs};
 use dhlrs_wire::access::AdminReply;
 use dhlrs_wire::{Once, RecordMove, Refusal, RefusalKind, Revision, WriteOutcome};
 use serde::{Deserialize, Serialize};
@@ -123,6 +124,7 @@ impl Mover {
     }
 
     async fn execute(&mut self, request: &RecordMove) -> Result<WriteOutcome, Error> {
+        let _no_backup = self.exclude_backups().await?;
         let steps = Steps::new(&self.node, request);
         let mut result = Ok(None);
         for _ in 0..ATTEMPTS_MAX {
@@ -141,6 +143,21 @@ impl Mover {
             let message = format!("{} keeps changing, so it was not moved", request.path);
             Refusal::new(RefusalKind::Overloaded, message).into()
         })
+    }
+
+    /// Takes the lock that backups share. `None`: the node has no data directory on a disk.
+    async fn exclude_backups(&self) -> Result<Option<OsLock>, Error> {
+        let Some(usage) = &self.node.shared.disk_usage else {
+            return Ok(None);
+        };
+        let path = usage.dir().join(MOVE_LOCK);
+        let attempt = tokio::task::spawn_blocking(move || OsVfs::new().lock(&path)).await;
+        let (kind, why) = match attempt.map_err(|_| Error::closed())? {
+            Ok(LockAttempt::Held(lock)) => return Ok(Some(lock)),
+            Ok(LockAttempt::Busy { .. }) => (RefusalKind::Overloaded, "a backup runs".into()),
+            Err(error) => (RefusalKind::Unavailable, error.to_string()),
+        };
+        Err(Refusal::new(kind, format!("cannot move the record now: {why}")).into())
     }
 
     /// `None`: the record has changed meanwhile, and is only at the source.

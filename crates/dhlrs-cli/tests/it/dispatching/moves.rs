@@ -232,6 +232,39 @@ async fn a_kill_at_any_step_neither_loses_nor_doubles_the_record() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_has_a_moving_record_once() {
+    let world = World::new();
+    let server = base(&world, &[]);
+    let (_client, [a, b]) = connect(&world, &server).await;
+    b.set_from(ORDER, &json!({ "n": 1 })).await.unwrap();
+    b.move_to_store(ORDER, "tech-a").await.unwrap();
+    let moving = tokio::spawn(async move {
+        for (from, to) in [(&a, "tech-b"), (&b, "tech-a")].into_iter().cycle() {
+            while let Err(error) = from.move_to_store(ORDER, to).await {
+                assert_eq!(error.refusal(), Some(RefusalKind::Overloaded), "{error}");
+            }
+        }
+    });
+    let sources = [&["base"][..], &["--via", &server.url]];
+    for (turn, source) in (0..repetitions(6, 100)).zip(sources.iter().cycle()) {
+        let copy = format!("copy{turn}");
+        world.dhlrs(&[&["backup"], *source, &[&copy]].concat()).ok();
+        let holders = ["tech-a", "tech-b"].into_iter().filter(|store| {
+            let order = format!("//{store}/{ORDER}");
+            let found = world.dhlrs(&["get", "--data", &copy, &order, "--default", "none"]);
+            !found.ok().contains("none")
+        });
+        assert_eq!(holders.count(), 1, "{copy}");
+        assert_eq!(
+            std::fs::read(world.path(&copy).join("move")).unwrap(),
+            b"null"
+        );
+    }
+    assert!(!moving.is_finished());
+    moving.abort();
+}
+
 #[test]
 fn a_late_edit_is_listed_at_the_old_store_with_its_photo() {
     let world = World::new();
