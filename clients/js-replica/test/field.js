@@ -26,8 +26,9 @@ export class Base extends TestNode {
   #phones = [];
 
   /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`, and with `texts` by file name. */
-  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files, texts = {}, testMsMax = TEST_MS_MAX } = {}) {
-    const own = `--name base/main --data data --store ${store} --access keys --http-tokens tokens --http-files app`.split(" ");
+  static async start(t, { hasRoot = false, hasAccessFile = true, store = "field=replicated", options = [], files, texts = {}, testMsMax = TEST_MS_MAX } = {}) {
+    const own = `--name base/main --data data --store ${store} --http-tokens tokens --http-files app`.split(" ");
+    if (hasAccessFile) own.push("--access", "keys");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
     const late = setTimeout(() => base.#phones.forEach((phone) => phone.end()), testMsMax);

@@ -208,3 +208,16 @@ for (const withKey of [true, false]) {
     assert.deepEqual(problems.filter(({ store }) => store !== "parts"), []);
   });
 }
+
+test("a move creates its target, and a live query drops a removed store", async (t) => {
+  const office = await startOffice(t);
+  await office.dispatcher.store("tech-ana").set("orders.o1", { site: "Dam", note: "" });
+  const results = office.dispatcher.store("tech-*").follow("orders.*", { signal: t.signal })[Symbol.asyncIterator]();
+  const stores = async () => (await results.next()).value.rows.map(({ store }) => store);
+  assert.deepEqual(await stores(), ["tech-ana"]);
+  await office.dispatcher.store("tech-ana").move("orders.o1", { store: "tech-ben" });
+  assert.deepEqual(await stores(), ["tech-ben"]);
+  await office.run("store", "rm", "tech-ben");
+  assert.deepEqual(await stores(), []);
+  await results.return();
+});

@@ -59,7 +59,10 @@ const REPLICAS: Page = Page {
         ("app.test.js", "two phones work offline"),
         ("law.test.js", ""),
         ("released.test.js", ""),
+        ("technicians.test.js", ""),
         ("texts.test.js", "two browsers edit one note"),
+        ("users.test.js", ""),
+        ("work-orders.test.js", ""),
     ],
 };
 
