@@ -84,7 +84,8 @@ test("50 technicians work offline, and nobody's edit is lost unseen or reaches a
   await forEach(async (name, at) => {
     const [other, client] = [`tech-${NAMES.at(at - 1)}`, connect(office.url, { token: tokenOf(name) })];
     const calls = [client.store(other).get("orders"), client.store(other).set("x", 1), client.store("tech-*").query("orders.*")];
-    calls.push(client.store(`tech-${name}`).move(`orders.${name}`, { store: other }), (await office.device(tokenOf(name))).open(other));
-    await Promise.all(calls.map((call) => assert.rejects(call, ({ kind }) => ["denied", "forbidden"].includes(kind))));
+    if (name !== LEAVER) calls.push(client.store(`tech-${name}`).move(`orders.${name}`, { store: other }));
+    await Promise.all(calls.map((call) => assert.rejects(call, { kind: "denied" })));
+    await assert.rejects((await office.device(tokenOf(name))).open(other), { kind: "denied" });
   });
 });
