@@ -5,6 +5,8 @@
     reason = "the one place of this crate that does IO, beside its twin so that one suite tests both"
 )]
 
+pub(crate) mod move_lock;
+
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
