@@ -210,10 +210,10 @@ def replicate(call: Caller, node: Node, van: Node) -> None:
     assert call("GET", f"{field}?conflicts&reach={token}")
     assert call("GET", f"{node.url}/v2/stores/fie*?conflicts")[0]["store"] == "field"
     assert call("GET", f"{node.url}/v2/stores/fie*/*?limit=1")["rows"][0]["store"] == "field"
-    photo = call("GET", f"{field}/photo?conflicts")[0]["values"][0]["file"]
-    call("GET", f"{field}/photo?attachment&hash={photo['hash']}")
     call("PUT", f"{node.url}/v2/stores/main/order", {"open": True})
     call("POST", f"{node.url}/v2/stores/main/order?move&store=field")
+    for value in call("GET", f"{field}/photo?conflicts")[0]["values"]:
+        call("GET", f"{field}/photo?attachment&hash={value['file']['hash']}")
     call("POST", f"{field}/kept?restore")
     call("POST", f"{field}/lost?dismiss")
     call("PUT", f"{field}/kept?base", {"base": {"by": van.url}, "value": {"by": "both"}})
@@ -270,6 +270,11 @@ def edit_documents(call: Caller, store: str) -> None:
     call("POST", f"{store}/todo/{label}?move&at=-1")
     call("POST", f"{store}/todo/%230?move&to=done")
     call("DELETE", f'{store}/todo/*?where=n>$n&args={{"n":3}}')
+    for option in ("dry_run", "reason=test"):
+        call("POST", f"{store}/crate?import&name=a.json&key=id&{option}", [{"id": "a"}])
+    call("POST", f"{store}/crate?rename=box")
+    for form in ("csv", "json"):
+        call("GET", f"{store}/box?export={form}&sort=id")
     call("PATCH", f"{store}/box", {"a": 1})
     transactions = store.replace("/stores/", "/transactions/")
     call("POST", transactions, [{"op": "remove", "path": "box"}])

@@ -2,6 +2,7 @@
 
 pub(crate) mod children;
 pub(crate) mod evaluation;
+pub(crate) mod export;
 pub(crate) mod groups;
 pub(crate) mod items;
 pub(crate) mod replicas;

@@ -37,6 +37,10 @@ use crate::state::users::Users;
 const BODIES_MAX: usize = 512;
 /// The maximum number of uploads that are passed to stores concurrently. Further uploads wait once their bodies have arrived.
 const UPLOADS_MAX: usize = 4;
+/// The maximum number of imports in progress. A dry run holds its file and its bag in memory.
+const IMPORTS_MAX: usize = 1;
+/// The maximum number of exports in progress. Each can hold two temporary files.
+const EXPORTS_MAX: usize = 4;
 /// The maximum number of requests that wait for locks, so that connections remain for the lock holders.
 pub(crate) const LOCK_WAITS_MAX: usize = 200;
 /// The maximum number of reads of all sockets that are in progress. Each can hold a temporary file.
@@ -61,6 +65,8 @@ pub(crate) struct Api {
     pub(crate) places: Arc<Mutex<StreamSlots>>,
     pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
+    pub(crate) imports: Semaphore,
+    pub(crate) exports: Semaphore,
     pub(crate) senders: Senders,
     pub(crate) bodies: Semaphore,
     pub(crate) batched_writes: BatchedWrites,
@@ -97,6 +103,8 @@ impl Api {
             places: Arc::default(),
             broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
+            imports: Semaphore::new(IMPORTS_MAX),
+            exports: Semaphore::new(EXPORTS_MAX),
             senders: Senders::default(),
             bodies: Semaphore::new(BODIES_MAX),
             batched_writes: BatchedWrites::default(),

@@ -4,7 +4,9 @@ pub(crate) mod attachments;
 pub(crate) mod documents;
 pub(crate) mod expiry;
 mod file_rights;
+pub(crate) mod import;
 pub(crate) mod lock;
+pub(crate) mod rename;
 pub(crate) mod store_move;
 pub(crate) mod work;
 

@@ -61,7 +61,7 @@ pub(super) struct TableWriter {
     changes: TableChanges,
 }
 
-/// Writes the records of a query as a table. The first column has their paths.
+/// Writes the records of a query as a table.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct QueryTable(TableWriter);
@@ -132,6 +132,7 @@ impl Style {
 }
 
 impl Default for QueryTable {
+    /// A table for [`record`](Self::record), whose first column has the paths.
     fn default() -> Self {
         let key = Some("path".to_owned());
         Self(TableWriter::new(
@@ -149,7 +150,27 @@ impl Default for QueryTable {
     reason = "the errors are those of an export"
 )]
 impl QueryTable {
+    /// A table for [`child`](Self::child), with the columns of an export of their bag.
+    #[must_use]
+    pub fn of_children(is_list: bool) -> Self {
+        let mut table = TableWriter::new(Style::PLAIN, &Attributes::new());
+        table.is_marked_list = is_list;
+        Self(table)
+    }
+
+    pub fn child(&mut self, hit: &Hit) -> Result<(), FileError> {
+        self.add(hit, Label::new(&hit.label())?, None)
+    }
+
     pub fn record(&mut self, hit: &Hit) -> Result<(), FileError> {
+        let name = match &hit.store {
+            Some(store) => format!("//{store}/{}", hit.path),
+            None => hit.path.to_string(),
+        };
+        self.add(hit, Label::new("record")?, Some(name))
+    }
+
+    fn add(&mut self, hit: &Hit, label: Label, name: Option<String>) -> Result<(), FileError> {
         let (value, below) = match &hit.content {
             Content::Value(value) => (Some(value.clone()), &[][..]),
             Content::Branch(branch) => (None, branch.rows()),
@@ -158,12 +179,9 @@ impl QueryTable {
         self.0.row(Row {
             value,
             attributes,
-            ..Row::bag(0, Label::new("record")?)
+            ..Row::bag(0, label)
         })?;
-        self.0.name = Some(match &hit.store {
-            Some(store) => format!("//{store}/{}", hit.path),
-            None => hit.path.to_string(),
-        });
+        self.0.name = name;
         below.iter().try_for_each(|row| {
             self.0.row(Row {
                 depth: row.depth + 1,

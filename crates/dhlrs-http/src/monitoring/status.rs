@@ -14,7 +14,7 @@ use dhlrs_wire::{Status, StoreStatus};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value as Json, json};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::response::failure::Failure;
 use crate::response::json_answer;
@@ -51,7 +51,7 @@ pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<R
             .collect::<Vec<_>>()
             .await,
     );
-    let (mut stores, mut unanswered) = (Vec::new(), Vec::new());
+    let (mut stores, mut unanswered, mut mirrors) = (Vec::new(), Vec::new(), Vec::new());
     for (name, status) in all {
         let Some(status) = status else {
             unanswered.push(name.to_string());
@@ -71,11 +71,55 @@ pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<R
                     scope.places_in(&store.name).map(Path::as_str)
                 ));
             }
+            row["writable"] = json!(writable(principal, store, name == *node.name()));
+            if store.authority == "mirror" {
+                let address = StoreAddress::new(name.clone(), store.name.parse()?);
+                mirrors.push((stores.len(), node.handle(&address)));
+            }
             stores.push(row);
         }
     }
-    let list = json!({ "node": node.name().as_str(), "stores": stores, "unanswered": unanswered });
+    add_health(mirrors, &mut stores).await;
+    let caller = principal
+        .is_named()
+        .then(|| format!("{}:{}", principal.kind().as_str(), principal.name()));
+    let list = json!({
+        "node": node.name().as_str(), "caller": caller, "stores": stores, "unanswered": unanswered,
+    });
     Ok(json_answer(StatusCode::OK, list.to_string()))
+}
+
+/// Returns the paths of a store that the principal may write.
+fn writable<'a>(principal: &'a Principal, store: &StoreStatus, is_here: bool) -> Vec<&'a str> {
+    let is_locked = match store.authority.as_str() {
+        "mirror" => true,
+        "rules" => !store
+            .name
+            .parse()
+            .is_ok_and(|name| principal.may_write_rules(&name, is_here)),
+        _ => false,
+    };
+    let scope = principal.scope(Right::Write, is_here);
+    if is_locked {
+        Vec::new()
+    } else if scope.has_all_stores() {
+        vec![""]
+    } else {
+        scope.places_in(&store.name).map(Path::as_str).collect()
+    }
+}
+
+/// Adds `health` to the rows of the mirrors that answer in time. Each mirror comes with the index of its row.
+async fn add_health(mirrors: Vec<(usize, StoreHandle)>, rows: &mut [Json]) {
+    let deadline = Instant::now() + Duration::from_millis(ANSWER_MS_MAX);
+    let mut views = stream::iter(mirrors)
+        .map(|(at, store)| async move { (at, view(&store).await) })
+        .buffer_unordered(ASKED_NODES_MAX);
+    while let Ok(Some((at, view))) = timeout_at(deadline, views.next()).await {
+        if let Some(health) = view.unwrap_or_default().get("health") {
+            rows[at]["health"] = health.clone();
+        }
+    }
 }
 
 /// Reports whether the node is ready. `shows_names` is true if the caller may see the whole status.

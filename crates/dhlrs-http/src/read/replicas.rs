@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use axum::http::{HeaderName, StatusCode};
 use axum::response::Response;
@@ -13,7 +13,9 @@ use dhlrs_node::{ChangeLogPages, FoundConflict, Listing, PublicKey};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Attribution, HistoryFilter};
+use futures_util::future::join_all;
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::read::limit;
 use crate::request::parameters::Parameters;
@@ -25,6 +27,10 @@ use crate::state::Api;
 
 /// The header with the time up to which entries may be missing from the response.
 const INCOMPLETE_UNTIL: HeaderName = HeaderName::from_static("dhlrs-incomplete-until");
+/// The maximum number of neighbours that are asked for the names of authors.
+const ASKED_NEIGHBOURS_MAX: usize = 16;
+/// The timeout for a neighbour's names.
+const NAMES_MS_MAX: u64 = 500;
 
 pub(crate) async fn history(
     api: &Api,
@@ -141,16 +147,25 @@ pub(crate) async fn token(
     ))
 }
 
-/// Looks up the node names of `keys`. If the store's node does not answer, the keys stay without names.
+/// Looks up the node names of `keys` at the store's node, and the remaining ones at neighbours, which may have relayed
+/// their events. A key that none of them knows stays without a name.
 async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     let mut names = Names::default();
     names.insert(api.node.key(), api.node.name().clone());
-    for known in api
-        .node
-        .names_at(target.store.node().clone(), keys.into_iter().collect())
-        .await
-        .unwrap_or_default()
-    {
+    let mut keys = Vec::from_iter(keys);
+    let at_store = api.node.names_at(target.store.node().clone(), keys.clone());
+    for known in at_store.await.unwrap_or_default() {
+        names.insert(known.key, known.node);
+    }
+    keys.retain(|key| names.of(key).is_none());
+    if keys.is_empty() {
+        return names;
+    }
+    let neighbours = api.node.links().into_keys().take(ASKED_NEIGHBOURS_MAX);
+    let patience = Duration::from_millis(NAMES_MS_MAX);
+    let asked = neighbours.map(|node| timeout(patience, api.node.names_at(node, keys.clone())));
+    let answers = join_all(asked).await.into_iter().flatten().flatten();
+    for known in answers.flatten().filter(|known| keys.contains(&known.key)) {
         names.insert(known.key, known.node);
     }
     names

@@ -43,6 +43,11 @@ pub(crate) fn with_options(
     others: &[&str],
 ) -> Result<SearchBuilder, Failure> {
     parameters.only(&[&OPTIONS, others].concat())?;
+    shaped(search, parameters)
+}
+
+/// Like [`with_options`], for a caller that has checked the names of the parameters.
+pub(super) fn shaped(search: SearchBuilder, parameters: &Parameters) -> Result<SearchBuilder, Failure> {
     let mut search = search.timeout(Duration::from_millis(QUERY_MS_MAX));
     search = parameters
         .text("where")

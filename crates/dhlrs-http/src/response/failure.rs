@@ -5,6 +5,7 @@ use std::{fmt, io};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind};
+use dhlrs_files::{FileError, FileErrorKind};
 use dhlrs_node::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::RefusalKind;
@@ -155,6 +156,31 @@ impl From<FormatError> for Failure {
             FormatErrorKind::Syntax => Self::bad_input(error)
                 .hint(r#"the body is JSON, so a string needs quotes: curl -d '"paid"'"#),
             _ => Self::bad_input(error),
+        }
+    }
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Self {
+        use FileErrorKind as Kind;
+        if let Some(cause) = error.request() {
+            let message = error.to_string();
+            return Self {
+                message,
+                ..cause.clone().into()
+            };
+        }
+        match error.kind() {
+            Kind::Format(FormatErrorKind::TooLarge | FormatErrorKind::TooManyNodes)
+            | Kind::TooLargeToCompare
+            | Kind::TableTooLarge => Self::refused(RefusalKind::TooLarge, error),
+            Kind::Format(_) | Kind::Unfit => Self::bad_input(error),
+            Kind::OtherData | Kind::BagOverValue | Kind::ImportOverruled => {
+                Self::refused(RefusalKind::Exists, error)
+            }
+            Kind::Io | Kind::Contended => Self::refused(RefusalKind::Overloaded, error),
+            Kind::Bug | Kind::InvalidAnswer => Self::refused(RefusalKind::Unavailable, error),
+            _ => Self::refused(RefusalKind::Invalid, error),
         }
     }
 }

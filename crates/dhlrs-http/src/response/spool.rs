@@ -91,6 +91,7 @@ pub(crate) struct Spool {
     file: Option<File>,
     end: Vec<u8>,
     taken: Taken,
+    keeps_line_breaks: bool,
 }
 
 impl Spool {
@@ -99,6 +100,15 @@ impl Spool {
             file: None,
             end: Vec::new(),
             taken: room.take(),
+            keeps_line_breaks: false,
+        }
+    }
+
+    /// Returns a buffer for a file, which is sent as it is written.
+    pub(crate) fn of_lines(room: &Room) -> Self {
+        Self {
+            keeps_line_breaks: true,
+            ..Self::new(room)
         }
     }
 
@@ -132,7 +142,9 @@ impl Spool {
     }
 
     pub(crate) fn into_body(mut self) -> Body {
-        self.end.push(b'\n');
+        if !self.keeps_line_breaks {
+            self.end.push(b'\n');
+        }
         match self.file {
             None => self.end.into(),
             Some(_) => Body::from_stream(stream::iter(self.into_line())),
@@ -143,7 +155,7 @@ impl Spool {
 impl Write for Spool {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // `contains` is many times as fast as `split`.
-        if bytes.contains(&b'\n') {
+        if !self.keeps_line_breaks && bytes.contains(&b'\n') {
             for part in bytes.split(|byte| *byte == b'\n') {
                 self.end.extend_from_slice(part);
             }

@@ -11,7 +11,7 @@ use dhlrs_wire::access::{Principal, Right};
 
 use crate::access;
 use crate::read::evaluation::why;
-use crate::read::{self, children, replicas, search};
+use crate::read::{self, children, export, replicas, search};
 use crate::request::body;
 use crate::request::parameters::Parameters;
 use crate::request::target::{Target, with_encoded_slashes};
@@ -20,7 +20,7 @@ use crate::response::json_answer;
 use crate::state::Api;
 use crate::stream;
 use crate::write::documents::DocumentWriter;
-use crate::write::{Writer, attachments, expiry, lock, store_move};
+use crate::write::{Writer, attachments, expiry, import, lock, rename, store_move};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
@@ -81,6 +81,8 @@ async fn read(
 ) -> Result<Response, Failure> {
     if parameters.flag("attachment")? {
         Box::pin(attachments::download(api, &target, request, parameters)).await
+    } else if parameters.text("export").is_some() {
+        Box::pin(export::export(api, &target, parameters)).await
     } else if parameters.flag("ttl")? {
         Box::pin(expiry::time_to_live(api, &target, parameters)).await
     } else if parameters.flag("children")? {
@@ -150,6 +152,9 @@ async fn write(
         Method::POST if resource == Resource::Transaction && parameters.flag("upload")? => {
             return attachments::upload(api, &writer, body).await;
         }
+        Method::POST if resource == Resource::Tree && parameters.flag("import")? => {
+            return Box::pin(import::import(api, &writer, body)).await;
+        }
         Method::DELETE => {}
         _ => writer.body = body::text(body).await?,
     }
@@ -180,6 +185,7 @@ async fn write(
             store_move::execute(api, &writer, to).await
         }
         _ if parameters.flag("move")? => documents.shift().await,
+        _ if parameters.text("rename").is_some() => rename::rename(&writer).await,
         _ if parameters.flag("restore")? => {
             documents
                 .settle("restore", dhlrs_node::StoreHandle::restore_record)

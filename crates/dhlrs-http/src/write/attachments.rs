@@ -55,7 +55,7 @@ pub(crate) async fn attach(
     if let Some(holder) = &holder {
         check_place(writer.principal, Right::Write, writer.target, holder)?;
     }
-    let received = Received::of(api, request, body).await?;
+    let received = Received::of(api, request, body, BLOB_BYTES_MAX).await?;
     let once = keys::once(request, &received.hash.to_hex())?;
     let extras = [
         holder.map(Extra::Locked),
@@ -96,7 +96,7 @@ pub(crate) async fn upload(
 ) -> Result<Response, Failure> {
     writer.parameters.only(&["upload", "name"])?;
     writer.refuse_conditions("put the condition on the write that attaches the file")?;
-    let received = Received::of(api, writer.request, body).await?;
+    let received = Received::of(api, writer.request, body, BLOB_BYTES_MAX).await?;
     let _turn = api.uploads.acquire().await;
     let attachment = named(writer.store.upload(received.file), writer).await?;
     Ok(json_answer(
@@ -114,23 +114,28 @@ fn named<'a, To>(upload: AttachBuilder<'a, To>, writer: &Writer<'_>) -> AttachBu
 }
 
 /// A request body in a temporary file. The protocol sends the hash before the content, so the content is read twice.
-struct Received {
-    file: tokio::fs::File,
+pub(super) struct Received {
+    pub(super) file: tokio::fs::File,
     hash: blake3::Hash,
     /// The space of the file, in the router's total and in the user's share.
     _space: (Taken, Option<Taken>),
 }
 
 impl Received {
-    async fn of(api: &Api, request: &Parts, body: Body) -> Result<Self, Failure> {
-        check_size(body.size_hint().lower(), BLOB_BYTES_MAX)?;
+    pub(super) async fn of(
+        api: &Api,
+        request: &Parts,
+        body: Body,
+        bytes_max: u64,
+    ) -> Result<Self, Failure> {
+        check_size(body.size_hint().lower(), bytes_max)?;
         let mut file = tokio::fs::File::from_std(tempfile::tempfile()?);
         let mut hasher = blake3::Hasher::new();
         let mut taken = api.room.take();
         let mut share = Share::of(request).map(|share| share.uploads.take());
         let mut pieces = body.into_data_stream();
         while let Some(piece) = next_piece(&mut pieces, deadline()).await? {
-            check_size(hasher.update(&piece).count(), BLOB_BYTES_MAX)?;
+            check_size(hasher.update(&piece).count(), bytes_max)?;
             taken.grow(piece.len())?;
             if let Some(share) = &mut share {
                 share.grow(piece.len())?;

@@ -16,5 +16,6 @@ mod requests;
 mod shortcuts;
 mod sockets;
 mod streams;
+mod tables;
 mod unversioned;
 mod world;

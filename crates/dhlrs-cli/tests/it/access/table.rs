@@ -98,6 +98,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("batched read", "BATCH GET ~/@/n", READS),
     ("items", "GET ~/@/none?items", READS),
     ("download", "GET ~/@/file?attachment", READS),
+    ("export", "GET ~/@?export=csv", READS),
+    ("wide export", "GET ~?export=json", READS_STORE),
     ("siblings", "GET ~/@/n?history&siblings", READS),
     ("history", "GET ~/@/n?history", READS),
     ("past", "GET ~/@/n?at=2100-01-01T00:00:00Z", READS),
@@ -149,6 +151,9 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ),
     ("move out", "POST ~/@/list/%230?move&to=moved", WRITES_STORE),
     ("attach", "PUT ~/@/file?attachment bytes", WRITES),
+    ("rename", "POST ~/@/n?rename=n", WRITES),
+    ("rename out", "POST ~/@?rename=top", WRITES_STORE),
+    ("import", r#"POST ~/@?import&name=a.json {"n":1}"#, "mW"),
     ("remove", "DELETE ~/@/new", WRITES),
     ("remove matches", "DELETE ~/@/*?where=false", WRITES),
 ];
@@ -194,8 +199,10 @@ const OF_REPLICAS: &[&str] = &[
     "drop drafts",
 ];
 const OF_OWNED_STORES: &[&str] = &["ttl", "expire", "expiring paths", "lock"];
-/// These requests may fail behind the check of rights, because the nodes have no disk, rules, resolver, root key, forward or cluster.
+/// These requests may fail behind the check of rights, because the nodes have no disk, rules, resolver, root key, forward or cluster,
+/// or because the label is taken.
 const FUTILE: &[&str] = &[
+    "rename out",
     "changes",
     "revision",
     "undo",

@@ -60,6 +60,8 @@ pub(super) async fn at_bag(
             .await
             .map(drop),
         "remove" => store.remove(at("new")).await.map(drop),
+        "rename" => store.rename(at("n"), "n").await.map(drop),
+        "rename out" => store.rename(bag, "top").await.map(drop),
         "live query" => store.search(at("*")).follow().await.map(drop),
         "wide live query" => store.search("*").follow().await.map(drop),
         "download" => store.fetch(at("file"), tokio::io::sink()).await.map(drop),
@@ -81,6 +83,9 @@ pub(super) async fn at_bag(
         | "items"
         | "replica token"
         | "evaluate"
+        | "export"
+        | "wide export"
+        | "import"
         | "remove matches"
         | "batched read"
         | "batched set"
