@@ -1,8 +1,7 @@
-// The attachment of the selected bag node, with its thumbnail and its download, and the thumbnails of a table.
+// The attachment of the selected bag node, with its thumbnail and its download, and the thumbnails of the other views.
 
-import { h } from "./dom.js";
+import { h, save } from "./dom.js";
 import { messageOf, sizeOf, textOf } from "./format.js";
-import { save } from "./sheet.js";
 
 /** @import { Row } from "./client/index.js" */
 
@@ -17,6 +16,8 @@ const THUMBNAIL_BYTES_MAX = 16 << 20;
 const THUMBNAIL_PX = 480;
 /** The side of a thumbnail in a table. It has twice the pixels of its place, for dense screens. */
 const TILE_PX = 72;
+/** The side of a thumbnail by which two files are compared. */
+const LARGE_TILE_PX = 320;
 /** The pause before a failed download of a tile is repeated. A photo can arrive later than its record. */
 const TILE_RETRY_MS = 10_000;
 
@@ -40,7 +41,7 @@ export class Attachment {
     const { blob, file, mime, size } = node.attrs;
     if (this.#shown?.node.path !== node.path || this.#shown.node.attrs.blob !== blob) {
       this.#shown = { node, note: "" };
-      if (fitsThumbnail({ name: file, type: mime, size })) void this.#loadThumbnail();
+      if (fitsThumbnail(fileOf(node))) void this.#loadThumbnail();
     }
     const { note, thumbnail } = Object.assign(this.#shown, { node });
     return [
@@ -84,8 +85,8 @@ export class Attachment {
   }
 
   /** @param {Row} node */
-  async #content({ path }) {
-    return (await this.#scope.store.fetch(path)).blob();
+  #content({ path }) {
+    return this.#scope.requests.download(path, { attachment: true });
   }
 
   #notify() {
@@ -93,7 +94,7 @@ export class Attachment {
   }
 }
 
-/** The thumbnails of a table. It downloads one at a time, and only those that come into view. */
+/** The thumbnails of a view. It downloads one at a time, and only those that come into view. */
 export class Tiles {
   /** @type {Set<Element>} The canvases of the last `draw`. */
   #canvases = new Set();
@@ -113,9 +114,16 @@ export class Tiles {
     scope.signal.addEventListener("abort", () => this.#observer.disconnect());
   }
 
-  /** @type {(path: string, file: FileDescription & { hash: string }) => Element | false} A blank tile, if the file may be a picture. */
-  static blank = (path, file) => fitsThumbnail(file)
-    && h("canvas", { class: "tile", "aria-hidden": "true", "data-key": `${file.hash} ${path}`, "data-path": path, width: TILE_PX, height: TILE_PX });
+  /**
+   * A blank tile, if the file may be a picture. A large one shows the whole picture, and a small one its middle.
+   *
+   * @type {(path: string, file: FileDescription & { hash: string }, how?: { isLarge?: boolean }) => Element | false}
+   */
+  static blank(path, file, { isLarge } = {}) {
+    const [side, { hash }] = [isLarge ? LARGE_TILE_PX : TILE_PX, file];
+    const names = { "data-key": `${hash} ${path}`, "data-path": path, "data-hash": hash };
+    return fitsThumbnail(file) && h("canvas", { class: isLarge ? "tile large" : "tile", "aria-hidden": "true", ...names, width: side, height: isLarge ? side * 0.75 : side });
+  }
 
   /** Fills the new tiles of an element. `render` keeps the others, with their pixels. @param {Element} parent */
   draw(parent) {
@@ -127,19 +135,23 @@ export class Tiles {
 
   /** @param {HTMLCanvasElement} canvas */
   async #load(canvas) {
-    const { store, signal } = this.#scope;
+    const { requests, signal } = this.#scope;
     const isWanted = () => this.#canvases.has(canvas) && !signal.aborted;
     if (!isWanted()) return;
-    const content = await store.fetch(String(canvas.dataset.path), { signal }).then((answer) => answer.blob()).catch(() => undefined);
+    const content = await requests.download(String(canvas.dataset.path), { attachment: true, blob: canvas.dataset.hash }).catch(() => undefined);
     if (!content) return void setTimeout(() => isWanted() && this.#observer.observe(canvas), TILE_RETRY_MS);
     // A damaged picture leaves its tile blank. The view of its bag node gives the reason.
     const picture = await createImageBitmap(content.slice()).catch(() => undefined);
     if (!picture) return;
-    const side = Math.min(picture.width, picture.height);
-    canvas.getContext("2d")?.drawImage(picture, (picture.width - side) / 2, (picture.height - side) / 2, side, side, 0, 0, TILE_PX, TILE_PX);
+    const scale = (canvas.matches(".large") ? Math.min : Math.max)(canvas.width / picture.width, canvas.height / picture.height);
+    const [width, height] = [picture.width * scale, picture.height * scale];
+    canvas.getContext("2d")?.drawImage(picture, (canvas.width - width) / 2, (canvas.height - height) / 2, width, height);
     picture.close();
   }
 }
+
+/** @param {Row} node */
+export const fileOf = ({ attrs }) => ({ name: attrs.file, type: attrs.mime, size: attrs.size, hash: String(attrs.blob) });
 
 /** @param {FileDescription} file */
 export const isPicture = ({ name, type }) => [type, name].some((text) => /(^image\/|\.)(avif|bmp|gif|jpe?g|png|webp)$/i.test(String(text)));

@@ -1,13 +1,15 @@
-// The view of the selected bag node: its value, attributes, attachment and history.
+// The view of the selected bag node: its value or its form, its conflicts, attributes, attachment and history.
 
-import { Attachment } from "./attachment.js";
-import { formatDocument, typeOf } from "./client/index.js";
+import { Attachment, Tiles } from "./attachment.js";
+import { formatDocument, labelsOf, typeOf } from "./client/index.js";
 import { byId, h, onAction, render } from "./dom.js";
 import { Editor } from "./editor.js";
+import { RecordForm, isList, readFields } from "./form.js";
 import { counted, isFile, isKind, isTransient, messageOf, numberOf, preview, sizeOf, textOf } from "./format.js";
 import { HISTORY_EVENTS_MAX, TALLY, events, writes } from "./history.js";
+import { PAGE_ROWS_MAX } from "./levels.js";
 import { paced } from "./pace.js";
-import { compareRevisions, crumbsOf, isAtOrBelow, linkTo } from "./places.js";
+import { canonical, compareRevisions, crumbsOf, isAtOrBelow, linkTo, parentOf } from "./places.js";
 
 /** @import { Change, HistoryRow, Row } from "./client/index.js" */
 /** @import { Scope } from "./session.js" */
@@ -17,13 +19,27 @@ const REFRESH_PAUSE_MS = 400;
 /** A held arrow key selects faster than the node answers. */
 const SELECT_PAUSE_MS = 30;
 
-/** @typedef {{ node?: Row, history?: HistoryRow[], siblings?: HistoryRow[], reasons?: Record<string, any>[], error?: unknown }} Reading */
+/**
+ * @typedef {object} Reading
+ * @property {Row} [node]
+ * @property {Row[]} [rows] The first children.
+ * @property {import("./form.js").Field[]} [fields]
+ * @property {Row} [parent] `undefined`: the token may not rename the bag node.
+ * @property {HistoryRow[]} [history]
+ * @property {HistoryRow[]} [siblings]
+ * @property {Record<string, any>[]} [reasons]
+ * @property {unknown} [error]
+ */
 
 export class Details {
   #path = "";
   /** @type {Reading | undefined} `undefined`: the first read of the path is in flight. */
   #reading;
   #readCount = 0;
+  /** The number of the read that is shown. An answer that it has overtaken is dropped. */
+  #shownCount = 0;
+  /** Ends the reads of a path when another one is selected. */
+  #selection = new AbortController();
   /**
    * The history of a store that is not replicated. The node replays its log for it, so it is read only on request.
    *
@@ -32,22 +48,36 @@ export class Details {
   #changes;
   #scope;
   #attachment;
+  #conflicts;
+  #tiles;
+  #form;
   #editor;
   #refresh;
   #readSoon;
 
-  /** @param {Scope} scope */
-  constructor(scope) {
+  /**
+   * @param {Scope} scope
+   * @param {import("./conflicts.js").Conflicts} conflicts
+   */
+  constructor(scope, conflicts) {
     this.#scope = scope;
+    this.#conflicts = conflicts;
+    this.#tiles = new Tiles(scope);
     this.#refresh = paced(() => this.#read(), REFRESH_PAUSE_MS, scope.signal);
     this.#readSoon = paced(() => this.#read(), SELECT_PAUSE_MS, scope.signal);
-    this.#attachment = new Attachment(scope, () => this.#reading && this.#render());
-    this.#editor = new Editor(scope, this.#readSoon);
+    this.#attachment = new Attachment(scope, () => this.render());
+    this.#form = new RecordForm(scope, () => this.#read());
+    this.#editor = new Editor(scope, () => {
+      this.#readSoon();
+      if (conflicts.all.length > 0) void conflicts.read();
+    });
     onAction(byId("details-pane"), scope.signal, {
       edit: () => this.begin("value"),
       child: () => this.begin("child"),
-      remove: (name) => this.begin("remove", name),
-      attribute: (name) => this.begin("attribute", name),
+      file: () => this.begin("child", { type: "file" }),
+      rename: () => this.begin("rename"),
+      remove: (attribute) => this.begin("remove", { attribute }),
+      attribute: (attribute) => this.begin("attribute", { attribute }),
       history: () => void this.#readChanges(),
       download: () => void this.#attachment.download(),
     });
@@ -56,7 +86,10 @@ export class Details {
   /** @param {string} path */
   select(path) {
     [this.#path, this.#reading, this.#changes] = [path, undefined, undefined];
-    this.#editor.close();
+    this.#selection.abort();
+    this.#selection = new AbortController();
+    this.#editor.select(path);
+    this.render();
     this.#readSoon();
   }
 
@@ -69,7 +102,7 @@ export class Details {
     // A resolved value has no revision, and another read could run its resolver again.
     if (node && order === 0 && kind === "set" && path === this.#path && node.type !== "bag" && typeOf(value) !== "bag") {
       Object.assign(node, { value, type: typeOf(value) });
-      this.#render();
+      this.render();
     }
   }
 
@@ -81,37 +114,49 @@ export class Details {
    * Opens the editor.
    *
    * @param {import("./editor.js").Task["kind"]} kind
-   * @param {string} [attribute]
+   * @param {Partial<import("./editor.js").Task>} [more]
    */
-  async begin(kind, attribute = "") {
-    if (!this.#reading) await this.#read();
-    const node = this.#reading?.node;
-    if (this.#scope.isReadOnly || (!node && kind !== "child") || (kind === "value" && node?.type === "bag")) return;
-    if (kind === "remove" && this.#path === "" && attribute === "") return;
-    this.#scope.select(this.#path, { view: "details" });
-    this.#editor.open({ kind, attribute, path: this.#path, seen: node && { ...node } });
+  async begin(kind, { attribute = "", ...more } = {}) {
+    const [{ store, signal, mayWrite }, path] = [this.#scope, this.#path];
+    // A table shows a new list before the next paced read does.
+    if (!this.#reading || kind === "child") await this.#read();
+    const { node, rows = [], error } = this.#reading ?? {};
+    if (!mayWrite(path) || (!node && (kind !== "child" || error)) || (kind === "value" && node?.type === "bag")) return;
+    if (kind === "remove" && path === "" && attribute === "") return;
+    const hasRecords = kind === "child" && path !== "" && rows.length > 0 && rows.every(({ type }) => type === "bag");
+    const sibling = hasRecords ? await store.children(rows[0].path, { limit: PAGE_ROWS_MAX, signal }).catch(() => undefined) : undefined;
+    if (path !== this.#path || signal.aborted) return;
+    this.#scope.select(path, { view: "details" });
+    this.#editor.open({
+      kind, attribute, path, seen: node && { ...node }, isList: node && isList({ node, rows }),
+      type: kind === "value" && node && isFile(node) ? "file" : undefined,
+      template: sibling && !isList(sibling) ? sibling.rows.filter(({ resolver }) => !resolver) : [],
+      settles: kind !== "child" && this.#conflicts.all.some((own) => canonical(own.path) === path && (own.attr ?? "") === attribute),
+      ...more,
+    });
   }
 
   async #read() {
-    const { store, root, signal, isReplicated, hasRules } = this.#scope;
-    const [path, count] = [this.#path, ++this.#readCount];
+    const { store, root, isReplicated, hasRules, mayWrite } = this.#scope;
+    const [path, count, signal] = [this.#path, ++this.#readCount, AbortSignal.any([this.#scope.signal, this.#selection.signal])];
     /** @type {Reading} */
     const reading = {};
     const keepError = (/** @type {unknown} */ error) => {
       if (!isKind(error, "missing")) reading.error ??= error;
       return undefined;
     };
-    const [page, history, siblings, reasons] = await Promise.all([
-      store.children(path, { limit: 0, signal }).catch(keepError),
+    const [page, above, history, siblings, reasons] = await Promise.all([
+      store.children(path, { limit: PAGE_ROWS_MAX, signal }).then(async (page) => ({ ...page, fields: await readFields(this.#scope, page, signal) })).catch(keepError),
+      path !== "" && mayWrite(parentOf(path)) ? store.children(parentOf(path), { limit: 0, signal }).catch(() => undefined) : undefined,
       isReplicated ? store.history(path, { limit: HISTORY_EVENTS_MAX, signal }).catch(keepError) : undefined,
       isReplicated && path !== "" ? store.history(path, { siblings: true, limit: SIBLINGS_MAX, signal }).catch(keepError) : undefined,
       hasRules && root === "" && path.includes(".") ? store.why(path, { signal }).catch(keepError) : undefined,
     ]);
-    // The first answer for a path is shown even if a later read is in flight.
-    if (signal.aborted || path !== this.#path || (count !== this.#readCount && this.#reading)) return;
+    if (signal.aborted || count < this.#shownCount) return;
+    this.#shownCount = count;
     if (isTransient(reading.error)) this.#refresh();
-    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, node: page?.node, history, siblings, reasons };
-    this.#render();
+    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, ...page, parent: above?.node, history, siblings, reasons };
+    this.render();
   }
 
   async #readChanges() {
@@ -122,7 +167,7 @@ export class Details {
     } catch (error) {
       Object.assign(changes, { error });
     }
-    if (!signal.aborted && changes === this.#changes) this.#render();
+    if (!signal.aborted && changes === this.#changes) this.render();
   }
 
   #changesPart() {
@@ -131,33 +176,38 @@ export class Details {
     return part("History", content ?? [], h("button", { class: "quiet", "data-action": "history" }, rows ? "Refresh" : "Show"));
   }
 
-  #render() {
-    const { node, history, siblings = [], reasons = [], error } = this.#reading ?? {};
-    const canEdit = !this.#scope.isReadOnly;
-    const isBag = node?.type === "bag";
-    render(
-      byId("details-head"),
-      crumbsOf(this.#scope, this.#path),
-      canEdit && node && !isBag && h("button", { "data-key": "edit", "data-action": "edit" }, "Edit"),
-      canEdit && (node ? isBag : !error) && h("button", { "data-key": "child", "data-action": "child" }, "Add child"),
-      canEdit && node && this.#path !== "" && h("button", { "data-key": "remove", "data-action": "remove" }, "Remove"),
-    );
+  render() {
+    if (this.#scope.signal.aborted) return;
+    const { node, rows = [], fields = [], parent, history, siblings = [], reasons = [], error } = this.#reading ?? {};
+    const path = this.#path;
+    const canEdit = this.#scope.mayWrite(path);
+    const [isBag, hasItems] = [node?.type === "bag", node && isList({ node, rows })];
+    const isMissing = this.#reading && !node && !error;
+    const shownPaths = new Set([path, ...fields.map((field) => field.path)]);
+    const conflicts = this.#reading ? this.#conflicts.all.filter((own) => shownPaths.has(canonical(own.path))) : [];
+    const actions = /** @type {const} */ ([
+      ["edit", node && isFile(node) ? "Replace file" : "Edit", node && !isBag],
+      ["child", hasItems ? "Add item" : "Add child", isBag || hasItems || isMissing],
+      ["file", "Add file", isBag && !hasItems],
+      ["rename", "Rename", node && parent && !isItem(path, parent)],
+      ["remove", "Remove", node && path !== ""],
+    ]);
+    render(byId("details-head"), crumbsOf(this.#scope, path), actions.map(([action, text, isOffered]) =>
+      canEdit && isOffered && h("button", { "data-key": action, "data-action": action }, text)));
+    render(byId("details-conflicts"), conflicts.length > 0 && [h("h3", {}, "Concurrent values"), ...this.#conflicts.cards(conflicts)]);
+    this.#tiles.draw(byId("details-conflicts"));
+    this.#form.show(path, fields);
     render(
       byId("details"),
       error !== undefined && h("p", { class: "note bad" }, messageOf(error)),
-      !node && !error && h("p", { class: "note" }, "Nothing is at this path."),
-      node && !isFile(node) && summary(node),
+      !node && !error && h("p", { class: "note" }, isMissing ? "Nothing is at this path." : "Reading…"),
+      node && !isFile(node) && (fields.length === 0 || node.children > rows.length) && summary(node, Boolean(hasItems)),
       reasons.length > 0 && part("Why", reasons.map((reason) => why(reason, this.#scope.name))),
-      siblings.length > 1 && (siblings.every((row) => TALLY.test(row.path))
-        ? part("Tallies of the replicas", [events(siblings, this.#path)])
-        : new Set(siblings.map(({ value }) => formatDocument(value))).size > 1 && part("Concurrent values", [
-          h("p", { class: "note warn" }, "Their authors had not seen the other writes. A new value ends this."),
-          events(siblings, this.#path),
-        ])),
+      siblings.length > 1 && siblings.every((row) => TALLY.test(row.path)) && part("Tallies of the replicas", [events(siblings, path)]),
       node && typeof node.attrs.blob === "string" && part("Attachment", this.#attachment.view(node)),
       node && attributes(node, canEdit),
-      history && part("History", writes(history, this.#path)),
-      !this.#scope.isReplicated && this.#changesPart(),
+      history && part("History", writes(history, path)),
+      this.#reading && !this.#scope.isReplicated && this.#changesPart(),
     );
   }
 }
@@ -165,15 +215,18 @@ export class Details {
 /** @type {(title: string, children: import("./dom.js").Child[], button?: import("./dom.js").Child) => Element} */
 const part = (title, children, button) => h("section", { "data-key": title }, h("h3", {}, title, button), children);
 
-/** @param {Row} node */
-function summary({ type, value, children, changed, resolver }) {
-  const text = type === "bag" ? counted(children, "child", "children") : textOf(value);
+/** @type {(path: string, parent: Row) => boolean} A list of an earlier release has no mark, and its labels count from 0. */
+const isItem = (path, { attrs, children }) => ("_json" in attrs ? attrs._json === "list" : Number(labelsOf(path).at(-1)) < children);
+
+/** @type {(node: Row, hasItems: boolean) => Element} */
+function summary({ type, value, children, changed, resolver }, hasItems) {
+  const text = type !== "bag" ? textOf(value) : hasItems ? counted(children, "item") : counted(children, "child", "children");
   const facts = [type === "bytes" && `${sizeOf(value.length)}, in base64`, resolver && `resolver ${resolver}`, `changed at revision ${numberOf(changed)}`];
   return h(
     "section",
     { "data-key": "summary" },
     h("div", { id: "shown-value", class: `whole value ${text === "" ? "null" : type}${text.length > 40 ? " long" : ""}` }, text || "empty"),
-    h("p", { class: "dim" }, h("span", { class: "chip" }, type), facts.filter(Boolean).join(" · ")),
+    h("p", { class: "dim" }, h("span", { class: "chip" }, type), facts.filter(Boolean).join(" · "), type === "bag" && [" · ", h("a", { href: linkTo({ view: "records" }) }, "Open as a table")]),
   );
 }
 

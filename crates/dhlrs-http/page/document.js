@@ -1,44 +1,55 @@
 // The selected branch as JSON, which can be edited.
 
-import { formatDocument, parseDocument } from "./client/index.js";
+import { formatDocument } from "./client/index.js";
 import { byId, field, h, onAction, render } from "./dom.js";
-import { isTransient, messageOf } from "./format.js";
+import { isTransient, messageOf, numberOf } from "./format.js";
+import { parseWhole } from "./input.js";
 import { paced } from "./pace.js";
 import { crumbsOf } from "./places.js";
+import { endangered } from "./unseen.js";
 
 /** A text area with more is too slow to type in. */
 const DOCUMENT_CHARACTERS_MAX = 500_000;
 const REFRESH_PAUSE_MS = 400;
+const NAMED_LOSSES_MAX = 5;
 
 export class DocumentView {
   #path = "";
   #isShown = false;
   /** @type {string | undefined} The text of the last read. `undefined`: there is none to edit. */
   #seen;
+  /** @type {string | undefined} The edited text about whose losses the user has been warned. */
+  #warned;
+  /** @type {import("./drafts.js").FormDrafts<{ seen: string, text: string }>} */
+  #drafts;
   #scope;
 
   /** @param {import("./session.js").Scope} scope */
   constructor(scope) {
     const { signal } = (this.#scope = scope);
     this.invalidate = paced(() => this.#isShown && !this.#isEdited() && this.#read(), REFRESH_PAUSE_MS, signal);
-    byId("document").addEventListener("input", () => this.#render(), { signal });
+    this.#drafts = scope.draftsOf("document");
+    byId("document").addEventListener("input", () => this.#keep(), { signal });
     onAction(byId("document-pane"), signal, {
       save: () => void this.#save().catch((error) => this.#render(error)),
-      discard: () => (this.#fill(this.#seen), this.invalidate()),
+      discard: () => (this.#fill(this.#seen), this.#keep(), this.invalidate()),
     });
-    this.#fill(undefined);
   }
 
-  /** @param {string | undefined} path `undefined`: the view is hidden, and keeps its edits. */
+  /** @param {string | undefined} path `undefined`: the view is hidden. */
   show(path) {
     const wasShown = this.#isShown;
     this.#isShown = path !== undefined;
     if (path === undefined || (wasShown && path === this.#path)) return;
-    if (path !== this.#path) {
-      this.#path = path;
-      this.#fill(undefined);
-    }
+    const draft = this.#drafts.get(path);
+    this.#path = path;
+    this.#fill(draft?.seen, undefined, draft?.text);
     this.invalidate();
+  }
+
+  #keep() {
+    this.#drafts.set(this.#path, this.#isEdited() ? { seen: String(this.#seen), text: field("document").value } : undefined);
+    this.#render();
   }
 
   #isEdited() {
@@ -54,33 +65,43 @@ export class DocumentView {
   }
 
   async #save() {
-    const [path, seen, text] = [this.#path, this.#seen, field("document").value];
-    const value = parseDocument(text);
-    await this.#scope.store.update(path, (present) => {
-      if (textOf(present) === seen) return value;
+    const [{ store, signal }, path, seen, text] = [this.#scope, this.#path, this.#seen, field("document").value];
+    const value = parseWhole(text);
+    const losses = text === this.#warned ? [] : await endangered(store, path, seen ? parseWhole(seen) : undefined, value);
+    if (losses.length > 0) {
+      this.#warned = text;
+      const named = losses.slice(0, NAMED_LOSSES_MAX).map(({ path, names }) => `${path} (${names.join(", ")})`).join("; ");
+      const more = losses.length > NAMED_LOSSES_MAX ? ` and ${numberOf(losses.length - NAMED_LOSSES_MAX)} more` : "";
+      throw new Error(`Nothing was written. This edit may drop attributes or files that JSON does not show: ${named}${more}. Rename, Remove and the form of a record keep them.`);
+    }
+    await store.update(path, (present) => {
+      // After a lost answer, the store has the edited text already.
+      if ([seen, textOf(value)].includes(textOf(present))) return value;
       throw new Error("Conflict: another writer has changed it, and nothing was written. Copy your edits, then discard them.");
     });
-    if (path === this.#path) this.#seen = text;
-    this.#render();
+    const typed = this.#drafts.get(path)?.text ?? text;
+    this.#drafts.set(path, typed === text ? undefined : { seen: textOf(value), text: typed });
+    if (path !== this.#path || signal.aborted) return;
+    if (typed === text) this.#fill(textOf(value));
+    else this.#seen = textOf(value);
     this.invalidate();
   }
 
-  /** @type {(text: string | undefined, error?: unknown) => void} */
-  #fill(text, error) {
-    this.#seen = text;
-    Object.assign(field("document"), { value: text ?? "", readOnly: text === undefined || this.#scope.isReadOnly });
+  /** @type {(seen: string | undefined, error?: unknown, text?: string) => void} */
+  #fill(seen, error, text = seen ?? "") {
+    [this.#seen, this.#warned] = [seen, undefined];
+    Object.assign(field("document"), { value: text, readOnly: seen === undefined || !this.#scope.mayWrite(this.#path) });
     this.#render(error);
   }
 
   /** @param {unknown} [error] */
   #render(error) {
-    const disabled = !this.#isEdited();
-    render(
-      byId("document-head"),
-      crumbsOf(this.#scope, this.#path),
+    if (this.#scope.signal.aborted) return;
+    const [disabled, isWarned] = [!this.#isEdited(), field("document").value === this.#warned];
+    render(byId("document-head"), crumbsOf(this.#scope, this.#path), (this.#scope.mayWrite(this.#path) || !disabled) && [
       h("button", { "data-action": "discard", disabled }, "Discard"),
-      h("button", { "data-action": "save", class: "primary", disabled }, "Save"),
-    );
+      h("button", { "data-action": "save", class: isWarned ? "danger" : "primary", disabled }, isWarned ? "Save anyway" : "Save"),
+    ]);
     render(byId("document-notes"), error !== undefined && h("p", { class: "note bad" }, messageOf(error)));
   }
 }

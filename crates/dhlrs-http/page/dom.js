@@ -73,7 +73,7 @@ function update(old, node) {
 }
 
 /**
- * Calls the handler that the `data-action` of a clicked element names.
+ * Calls the handler that the `data-action` of a clicked element names. A link within that element only leads to its target.
  *
  * @param {HTMLElement} parent
  * @param {AbortSignal} signal
@@ -81,7 +81,7 @@ function update(old, node) {
  */
 export function onAction(parent, signal, handlers) {
   parent.addEventListener("click", ({ target }) => {
-    const element = target instanceof Element ? target.closest("[data-action]") : null;
+    const element = target instanceof Element ? target.closest("a, [data-action]") : null;
     handlers[element?.getAttribute("data-action") ?? ""]?.(element?.getAttribute("data-for") ?? "");
   }, { signal });
 }
@@ -98,4 +98,14 @@ export function flash(row, isFaint = false) {
   if (!row) return;
   flashes.get(row)?.cancel();
   flashes.set(row, row.animate({ opacity: [isFaint ? 0.4 : 1, 0] }, { duration: 1_400, easing: "ease-out", pseudoElement: "::after" }));
+}
+
+const DOWNLOAD_URL_MS = 60_000;
+
+/** @type {(content: Blob, name: string) => void} Saves a file. */
+export function save(content, name) {
+  // With its own media type, an attached page could run with the origin of the inspector.
+  const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  /** @type {HTMLElement} */ (h("a", { href, download: name })).click();
+  setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_URL_MS);
 }

@@ -4,7 +4,7 @@ import { byId, field, flash, h, onAction, render } from "./dom.js";
 import { counted, isKind, isTransient, labelled, messageOf, numberOf, preview, previewOfRow } from "./format.js";
 import { PAGE_ROWS_MAX } from "./levels.js";
 import { paced } from "./pace.js";
-import { canonical } from "./places.js";
+import { canonical, childOf, isAtOrBelow, presentRow } from "./places.js";
 
 /** @import { Row } from "./client/index.js" */
 /** @import { Scope } from "./session.js" */
@@ -12,6 +12,8 @@ import { canonical } from "./places.js";
 const QUERY_PAUSE_MS = 500;
 /** A query sends all its matches. With more, it is not repeated after each change. */
 const LIVE_MATCHES_MAX = 2_000;
+/** The reads with which the labels in a text are searched. */
+const GUESSES_MAX = 64;
 
 export class Finder {
   /** `""`: the tree shows. */
@@ -63,17 +65,45 @@ export class Finder {
   /** @param {string} text */
   async #find(text) {
     const bare = text.replace(/\\./gs, "__");
-    if (bare.includes("*")) return this.#show(text);
+    const segments = text.match(/(?:\\.|[^/\\])+/gs) ?? [];
+    // As in a URL, each segment is one label.
+    const pattern = segments.length > 1 ? segments.map((own) => own.replace(/\\.|\./gs, (part) => (part === "." ? "\\." : part))).join(".") : text;
+    if (bare.includes("*")) return this.#show(pattern);
     this.#show("");
+    const { store, root, signal } = this.#scope;
     try {
       // The node resolves steps such as `#0`. An attribute is shown with its bag node.
-      const path = text.slice(0, bare.split("?")[0].length) || this.#scope.root;
-      const { node } = await this.#scope.store.children(path, { limit: 0, signal: this.#scope.signal });
-      this.#scope.select(canonical(node.path));
+      const path = pattern.slice(0, pattern.replace(/\\./gs, "__").split("?")[0].length) || root;
+      const found = await store.children(path, { limit: 0, signal }).then(({ node }) => canonical(node.path), async (error) => {
+        const guessed = isTransient(error) ? undefined : await this.#guess("", text.split(/(?<=[./])/), { left: GUESSES_MAX });
+        if (guessed === undefined) throw error;
+        return guessed;
+      });
+      this.#scope.select(found, { view: "details" });
       byId("tree").focus();
     } catch (error) {
-      if (!this.#scope.signal.aborted) note(isKind(error, "missing") ? `Nothing is at ${text}.` : messageOf(error), true);
+      if (!signal.aborted) note(isKind(error, "missing") ? `Nothing is at ${text}.` : messageOf(error), true);
     }
+  }
+
+  /**
+   * Finds the bag node whose labels give the text, though they contain dots, slashes or other syntax.
+   *
+   * @type {(above: string, pieces: string[], reads: { left: number }) => Promise<string | undefined>} Each piece but the last ends with its separator.
+   */
+  async #guess(above, pieces, reads) {
+    const { store, root } = this.#scope;
+    if (pieces.length === 0) return isAtOrBelow(above, root) ? above : undefined;
+    for (let count = 1; count <= pieces.length && reads.left > 0; count++) {
+      const label = pieces.slice(0, count).join("").slice(0, count < pieces.length ? -1 : undefined);
+      if (label === "") continue;
+      const path = childOf(above, label);
+      reads.left--;
+      const exists = isAtOrBelow(root, path) || (isAtOrBelow(path, root) && (await presentRow(store, path).catch(() => undefined)));
+      const found = exists ? await this.#guess(path, pieces.slice(count), reads) : undefined;
+      if (found !== undefined) return found;
+    }
+    return undefined;
   }
 
   /** @param {string} pattern */

@@ -70,6 +70,22 @@ export const previewOfFile = (name, size) =>
 /** @param {import("./client/index.js").Row} row */
 export const isFile = ({ value, attrs }) => value === null && typeof attrs.blob === "string";
 
+/** @type {Record<string, string>} The writers that a principal of this kind stands for, if it has only a key. */
+const KEY_HOLDERS = { loopback: "local user", own: "the node's owner", admin: "admin", allowed: "allowed node", dialled: "dialled node", key: "unnamed key" };
+
+/**
+ * The name of a writer. `node` is the node that has sent or signed the write, and `author` its key.
+ *
+ * @param {{ principal?: string, node?: string | null, author?: string }} write
+ */
+export function writerOf({ principal, node, author }) {
+  if (!principal) return node ?? (author ? `unnamed replica ${author.slice(0, 4)}` : "");
+  const kind = /^(\w+):[0-9a-f]{64}$/.exec(principal)?.[1] ?? "";
+  if (!Object.hasOwn(KEY_HOLDERS, kind)) return JSON.stringify(principal).slice(1, -1);
+  // Each run of the command line has a random name.
+  return node ? `${KEY_HOLDERS[kind]} at ${node.replace(/\/cli-[0-9a-f]+$/, "")}` : KEY_HOLDERS[kind];
+}
+
 /** @type {(number: number | bigint | null | undefined) => string} */
 export const numberOf = (number) => (number === null || number === undefined ? "–" : numbers.format(number));
 

@@ -2,7 +2,7 @@
 
 import { FILE_ATTRIBUTES } from "./attachment.js";
 import { h } from "./dom.js";
-import { counted, labelled, momentOf, numberOf, preview, previewOfFile } from "./format.js";
+import { counted, labelled, momentOf, numberOf, preview, previewOfFile, writerOf } from "./format.js";
 import { isAtOrBelow, parentOf } from "./places.js";
 
 /** @import { HistoryRow } from "./client/index.js" */
@@ -16,12 +16,12 @@ export const TALLY = /\.sum\\~[0-9a-f]{32}$/;
 const SHOWN_WRITES_MAX = 20;
 const WRITE_LINES_MAX = 8;
 /** The attributes that keep the form of a document. */
-const FORM_ATTRIBUTES = ["_json", "_key", "_numbers", "_pos"];
+export const FORM_ATTRIBUTES = ["_json", "_key", "_numbers", "_pos"];
 
 /** @type {(rows: HistoryRow[], selected: string) => Element} */
 export function events(rows, selected) {
   const lines = rows.map((row) =>
-    h("li", {}, momentOf(row.time.toDate()), effect(row, selected), reason(row), h("span", { class: "aside", title: originOf(row) }, authorOf(row))));
+    h("li", {}, momentOf(row.time.toDate()), effect(row, selected), reason(row), h("span", { class: "aside", title: originOf(row) }, writerOf(row))));
   return h("ol", { class: "events" }, lines);
 }
 
@@ -50,7 +50,7 @@ function write(key, rows, selected) {
   return h(
     "article",
     { class: "write", "data-key": key },
-    h("header", {}, momentOf(first.time.toDate()), h("strong", { title: originOf(first) }, authorOf(first)), top !== selected && labelled(below(top, selected)), reason(first)),
+    h("header", {}, momentOf(first.time.toDate()), h("strong", { title: originOf(first) }, writerOf(first)), top !== selected && labelled(below(top, selected)), reason(first)),
     h(
       "ol",
       { class: "events" },
@@ -114,10 +114,4 @@ const below = (path, top) => (top !== "" && isAtOrBelow(path, top) ? path.slice(
 const reason = (row) => row.reason !== undefined && h("span", { class: "reason", title: row.reason }, JSON.stringify(row.reason));
 
 /** @param {HistoryRow} row */
-const signerOf = ({ node, author }) => node ?? author?.slice(0, 8) ?? "";
-
-/** @param {HistoryRow} row */
-const authorOf = (row) => (row.principal ? JSON.stringify(row.principal).slice(1, -1) : signerOf(row));
-
-/** @param {HistoryRow} row */
-const originOf = (row) => (row.principal ? `${row.principal}, at ${signerOf(row)}` : (row.author ?? ""));
+const originOf = ({ principal, node, author }) => [principal, node, author].filter(Boolean).join(", ");

@@ -14,6 +14,7 @@ export const TYPES = {
   bytes: { example: "aGk= (base64)", parse: (text) => parseValue(JSON.stringify({ $b64: text })) },
   list: { example: '[1, "a", true]', parse: (text) => exactly("list", text) },
   null: { example: "", parse: () => null },
+  file: { example: "", parse: () => fail("Choose a file.") },
   bag: { example: "", parse: () => ({}) },
 };
 
@@ -32,16 +33,38 @@ export function valueOf(type, text) {
   }
 }
 
+/** Says which type `automatic` gives a text. @param {string} text */
+export function guessOf(text) {
+  try {
+    const value = valueOf("automatic", text);
+    return `Is saved as: ${Array.isArray(value) ? "list" : text === "" ? "empty text" : typeOf(value)}`;
+  } catch {
+    return "This is not valid JSON yet.";
+  }
+}
+
+/** As `parseDocument`, which would keep only the last of two equal keys. @param {string} text */
+export function parseWhole(text) {
+  const value = parseDocument(text);
+  const keysOf = (/** @type {string} */ json) => json.replace(/"(?:[^"\\]|\\.)*"|[^:"]+/g, "").length;
+  return keysOf(text) > keysOf(formatDocument(value)) ? fail("An object must not have a key twice") : value;
+}
+
+/** @type {(message: string) => never} */
+function fail(message) {
+  throw new RangeError(message);
+}
+
 /**
- * JSON is what it says, and anything else is text.
+ * JSON is what it says. Anything else is text, unless it begins like an object or a list.
  *
  * @param {string} text
  */
 function automatic(text) {
   try {
-    return parseDocument(text);
-  } catch {
-    return text;
+    return parseWhole(text);
+  } catch (error) {
+    return /^\s*[{[]/.test(text) ? fail(`Invalid JSON: ${Object(error).message}. To save it as it is, choose the type text.`) : text;
   }
 }
 

@@ -2,28 +2,29 @@
 
 import { labelsOf, pathOf } from "./client/index.js";
 import { h } from "./dom.js";
-import { withShortIds } from "./format.js";
+import { isKind, withShortIds } from "./format.js";
 
-/** @typedef {{ store: string, path: string, view: string }} Place */
+/** @typedef {{ store: string, path: string, view: string, where: string, sort: string, desc: string }} Place The last three are those of the table. */
 
 export const VIEWS = new Map([["tree", "Tree"], ["details", "Bag node"], ["records", "Table"], ["document", "JSON"], ["changes", "Changes"], ["node", "Node"]]);
 
 /** @returns {Place} */
 export function currentPlace() {
   const parts = new URLSearchParams(location.hash.slice(1));
-  const view = parts.get("view") ?? "";
-  return { store: parts.get("store") ?? "", path: canonical(parts.get("path") ?? ""), view: VIEWS.has(view) ? view : "tree" };
+  const [store, path, view, where, sort, desc] = ["store", "path", "view", "where", "sort", "desc"].map((name) => parts.get(name) ?? "");
+  return { store, path: canonical(path), view: VIEWS.has(view) ? view : "tree", where, sort, desc };
 }
 
 /**
- * The link to the current place with some parts replaced.
+ * The link to the current place with some parts replaced. A filter and a sort stay with their bag.
  *
  * @param {Partial<Place>} parts
  */
 export function linkTo(parts) {
-  const { store, path, view } = { ...currentPlace(), ...parts };
-  const given = Object.entries({ store, path, view: view === "tree" ? "" : view }).filter(([, text]) => text !== "");
-  return `#${new URLSearchParams(given)}`.replaceAll("%2F", "/");
+  const now = currentPlace();
+  const { store = now.store, path = now.path, view = now.view } = parts;
+  const all = { ...(store === now.store && path === now.path && now), store, path, ...parts, view: view === "tree" ? "" : view };
+  return `#${new URLSearchParams(Object.entries(all).filter(([, text]) => text !== ""))}`.replaceAll("%2F", "/");
 }
 
 /**
@@ -38,6 +39,18 @@ export const parentOf = (path) => pathOf(labelsOf(path).slice(0, -1));
 
 /** @type {(path: string, label: string) => string} */
 export const childOf = (path, label) => pathOf([...labelsOf(path), label]);
+
+/** @type {(path: string, name: string) => string} */
+export const attributeOf = (path, name) => `${path}?${name.replace(/[./#?*~&=\\]/g, "\\$&")}`;
+
+/** @type {(path: string, wildcard: "*" | "**") => string} */
+export const patternBelow = (path, wildcard) => (path === "" ? wildcard : `${path}.${wildcard}`);
+
+/** @type {(store: import("./client/index.js").DocumentStore, path: string) => Promise<import("./client/index.js").Row | undefined>} */
+export const presentRow = (store, path) => store.children(labelsOf(path), { limit: 0 }).then(({ node }) => node, (error) => {
+  if (isKind(error, "missing")) return undefined;
+  throw error;
+});
 
 /** @type {(path: string, top: string) => boolean} */
 export const isAtOrBelow = (path, top) => top === "" || path === top || path.startsWith(`${top}.`);

@@ -1,27 +1,23 @@
-// The children of the selected bag as a table. The node filters and sorts.
+// The children of the selected bag as a table. The node filters, sorts and exports.
 
 import { Tiles, isPicture } from "./attachment.js";
 import { formatDocument, labelsOf, pathOf, typeOf } from "./client/index.js";
-import { byId, field, h, onAction, render } from "./dom.js";
+import { byId, field, h, onAction, render, save } from "./dom.js";
 import { counted, isTransient, labelled, messageOf, numberOf, previewOfCell, previewOfFile, shorten } from "./format.js";
 import { paced } from "./pace.js";
-import { canonical, childOf, crumbsOf, linkTo } from "./places.js";
-import { cellOf, columnsOf, csvOf, save } from "./sheet.js";
+import { canonical, childOf, crumbsOf, currentPlace, linkTo, patternBelow } from "./places.js";
 
-/** @import { Found, Query } from "./client/index.js" */
+/** @import { Found } from "./client/index.js" */
 
 const PAGE_ROWS_MAX = 100;
 const COLUMNS_MAX = 40;
 const CELL_CHARACTERS_MAX = 80;
-/** An export passes through the page's memory. */
-const EXPORT_ROWS_MAX = 100_000;
-const EXPORT_PAGE_ROWS_MAX = 10_000;
 const REFRESH_PAUSE_MS = 200;
 
 export class Records {
   #path = "";
   #isShown = false;
-  /** @type {Query} */
+  /** @type {{ where?: string, sort?: string, desc?: boolean }} It follows the URL. */
   #query = {};
   /** @type {string[]} The cursor behind each page before this one. */
   #cursors = [];
@@ -32,29 +28,41 @@ export class Records {
   #scope;
   #tiles;
 
-  /** @param {import("./session.js").Scope} scope */
-  constructor(scope) {
+  /**
+   * @param {import("./session.js").Scope} scope
+   * @param {{ add: () => void, import: () => void }} actions
+   */
+  constructor(scope, actions) {
     const { signal } = (this.#scope = scope);
     this.#tiles = new Tiles(scope);
     this.invalidate = paced(() => this.#isShown && this.#read(), REFRESH_PAUSE_MS, signal);
     byId("records-form").addEventListener("submit", () => {
-      this.#ask({ ...this.#query, where: field("records-where").value.trim() || undefined });
+      location.hash = linkTo({ where: field("records-where").value.trim() });
     }, { signal });
     onAction(byId("records-pane"), signal, {
-      sort: (sort) => this.#ask({ ...this.#query, sort, desc: sort === this.#query.sort && !this.#query.desc }),
-      previous: () => this.#ask(this.#query, this.#cursors.slice(0, -1)),
-      next: (cursor) => cursor !== this.#cursors.at(-1) && this.#ask(this.#query, [...this.#cursors, cursor]),
+      ...actions,
+      open: (path) => getSelection()?.isCollapsed && scope.select(path, { view: "details" }),
+      sort: (sort) => {
+        const now = currentPlace();
+        location.hash = linkTo({ sort, desc: sort === now.sort && !now.desc ? "true" : "" });
+      },
+      previous: () => this.#turn(this.#cursors.slice(0, -1)),
+      next: (cursor) => cursor !== this.#cursors.at(-1) && this.#turn([...this.#cursors, cursor]),
       export: (format) => void this.#export(format).catch((error) => this.#render(error)),
     });
   }
 
   /** @param {string | undefined} path `undefined`: the view is hidden. */
   show(path) {
-    const wasShown = this.#isShown;
+    const [wasShown, { where, sort, desc }] = [this.#isShown, currentPlace()];
+    const query = { where: where || undefined, sort: sort || undefined, desc: desc === "true" };
+    const isSame = path === this.#path && JSON.stringify(query) === JSON.stringify(this.#query);
     this.#isShown = path !== undefined;
-    if (path === undefined || (wasShown && path === this.#path)) return;
-    if (path !== this.#path) [this.#path, this.#query, this.#cursors, this.#found] = [path, {}, [], undefined];
-    field("records-where").value = this.#query.where ?? "";
+    if (path === undefined || (wasShown && isSame)) return;
+    if (path !== this.#path) this.#found = undefined;
+    if (path !== this.#path || query.where !== this.#query.where) field("records-where").value = where;
+    [this.#path, this.#query] = [path, query];
+    if (!isSame) this.#turn([]);
     this.#render();
     this.invalidate();
   }
@@ -66,21 +74,16 @@ export class Records {
     if (this.#isShown) this.#renderTable();
   }
 
-  /** @type {(query: Query, cursors?: string[]) => void} */
-  #ask(query, cursors = []) {
-    [this.#query, this.#cursors, byId("records").scrollTop] = [query, cursors, 0];
+  /** @param {string[]} cursors */
+  #turn(cursors) {
+    [this.#cursors, byId("records").scrollTop] = [cursors, 0];
     this.invalidate();
-  }
-
-  /** @type {(path: string, query: Query) => Promise<Found>} */
-  #search(path, query) {
-    return this.#scope.store.query(path === "" ? "*" : `${path}.*`, { ...query, signal: this.#scope.signal });
   }
 
   async #read() {
     const cursors = this.#cursors;
-    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true };
-    const [found, error] = await this.#search(this.#path, query).then((found) => [found], (error) => [undefined, error]);
+    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true, signal: this.#scope.signal };
+    const [found, error] = await this.#scope.store.query(patternBelow(this.#path, "*"), query).then((found) => [found], (error) => [undefined, error]);
     if (cursors !== this.#cursors || this.#scope.signal.aborted) return;
     if (isTransient(error)) this.invalidate();
     else this.#found = found;
@@ -89,25 +92,24 @@ export class Records {
 
   /** @param {string} format */
   async #export(format) {
-    const [path, query] = [this.#path, { ...this.#query, limit: EXPORT_PAGE_ROWS_MAX }];
-    /** @type {Found["rows"]} */
-    const rows = [];
-    do {
-      if (rows.length >= EXPORT_ROWS_MAX) throw new Error(`Over ${numberOf(EXPORT_ROWS_MAX)} records match: use dhlrs query.`);
-      const found = await this.#search(path, query);
-      rows.push(...found.rows);
-      query.after = found.after;
-    } while (query.after);
-    const text = format === "csv" ? csvOf(rows) : formatDocument(new Map(rows.map(({ label, value }) => [label, value])));
-    save(text, `${labelsOf(path).at(-1) ?? "records"}.${format}`);
+    const name = `${labelsOf(this.#path).at(-1) ?? "records"}.${format}`;
+    save(await this.#scope.requests.download(this.#path, { export: format, ...this.#query }), name);
   }
 
   /** @param {unknown} [error] */
   #render(error) {
+    if (this.#scope.signal.aborted) return;
     const { rows = [], notes = [], after, count } = this.#found ?? {};
     const [columns, first] = [columnsOf(rows), this.#cursors.length * PAGE_ROWS_MAX];
-    render(byId("records-head"), crumbsOf(this.#scope, this.#path), ["csv", "json"].map((format) =>
-      h("button", { "data-action": "export", "data-for": format, disabled: rows.length === 0 }, `Export ${format.toUpperCase()}`)));
+    const mayWrite = this.#scope.mayWrite(this.#path);
+    render(
+      byId("records-head"),
+      crumbsOf(this.#scope, this.#path),
+      // An import needs the right to read the whole store.
+      mayWrite && this.#scope.root === "" && h("button", { "data-action": "import" }, "Import"),
+      ["csv", "json"].map((format) => h("button", { "data-action": "export", "data-for": format, disabled: rows.length === 0 }, `Export ${format.toUpperCase()}`)),
+      mayWrite && h("button", { class: "primary", "data-action": "add" }, "New record"),
+    );
     render(
       byId("records-notes"),
       error !== undefined && h("p", { class: "note bad" }, messageOf(error)),
@@ -139,12 +141,24 @@ export class Records {
     const conflictOfRow = new Map(this.#conflicts.map((path) => [pathOf(labelsOf(path).slice(0, depth)), canonical(path)]));
     const lines = rows.map(({ path, label, value }) => h(
       "tr",
-      { "data-key": label },
+      { "data-key": label, "data-action": "open", "data-for": canonical(path) },
       h("td", {}, labelled(label, linkTo({ path, view: "details" })), markOf(conflictOfRow.get(canonical(path)))),
       columns.map((column) => h("td", {}, shown(cellOf(value, column), column ? childOf(path, column) : path))),
     ));
     return h("table", {}, h("thead", {}, h("tr", {}, heads)), h("tbody", {}, lines));
   }
+}
+
+/** @param {unknown} value */
+const isRecord = (value) => typeOf(value) === "bag" && !Array.isArray(value) && !Object(value).$file;
+
+/** The fields of all rows. `null` is the column of the rows that are one value. @param {Found["rows"]} rows */
+const columnsOf = (rows) => [...new Set(rows.flatMap(({ value }) => (isRecord(value) ? Object.keys(value) : [null])))];
+
+/** @type {(value: any, column: string | null) => unknown} */
+function cellOf(value, column) {
+  if (!isRecord(value)) return column === null ? value : undefined;
+  return column !== null && Object.hasOwn(value, column) ? value[column] : undefined;
 }
 
 /**

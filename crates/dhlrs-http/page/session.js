@@ -1,10 +1,11 @@
 // One open store: its stream, and the views that follow it.
 
 import { Changes } from "./changes.js";
-import { followConflicts } from "./conflicts.js";
+import { Conflicts } from "./conflicts.js";
 import { Details } from "./details.js";
 import { DocumentView } from "./document.js";
 import { Finder } from "./finder.js";
+import { Importer } from "./importer.js";
 import { sleep } from "./pace.js";
 import { canonical, isAtOrBelow } from "./places.js";
 import { Records } from "./records.js";
@@ -20,14 +21,16 @@ const REOPEN_MS = 2_000;
  *
  * @typedef {object} Scope
  * @property {DocumentStore} store
+ * @property {import("./requests.js").Requests} requests
+ * @property {(form: "editor" | "record" | "document") => import("./drafts.js").FormDrafts<any>} draftsOf
  * @property {string} name
  * @property {string} root The place of the token, or `""` for the whole store.
  * @property {boolean} isReplicated
- * @property {boolean} isReadOnly
+ * @property {(path: string) => boolean} mayWrite
  * @property {boolean} hasRules
- * @property {AbortSignal} signal Aborts when another store is opened.
- * @property {(path: string, how?: { view?: string, replaces?: boolean }) => void} select `view` is shown if the window has room
- *   for one view only. `replaces`: the browser's history gets no new entry.
+ * @property {AbortSignal} signal Aborts when another store is opened, or the rights change.
+ * @property {(path: string, how?: { view?: string, replaces?: boolean }) => void} select `view` is shown, unless the window has it
+ *   beside the present view. `replaces`: the browser's history gets no new entry.
  */
 
 export class Session {
@@ -51,14 +54,22 @@ export class Session {
    */
   constructor(scope, onTrouble) {
     this.#scope = scope;
-    this.#details = new Details(scope);
+    const importer = new Importer(scope);
+    const conflicts = new Conflicts(scope, () => {
+      this.#records.markConflicts(conflicts.all.map(({ path }) => path));
+      this.#details.render();
+    });
+    this.#details = new Details(scope, conflicts);
     this.#tree = new Tree(scope, { edit: () => this.#details.begin("value"), remove: () => this.#details.begin("remove") });
     this.#finder = new Finder(scope);
     this.#changes = new Changes(scope);
-    this.#records = new Records(scope);
+    this.#records = new Records(scope, {
+      add: () => this.#details.begin("child", { back: location.hash }),
+      import: () => importer.open(this.#selected ?? ""),
+    });
     this.#document = new DocumentView(scope);
-    void followConflicts(scope, (paths) => this.#records.markConflicts(paths));
     void this.#follow((error) => {
+      if (scope.signal.aborted) return;
       if (this.trouble && !error) this.#invalidate();
       this.trouble = error;
       onTrouble();

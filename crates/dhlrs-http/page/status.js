@@ -5,11 +5,14 @@ import { counted, durationOf, momentOf, numberOf, sizeOf, state } from "./format
 import { graph } from "./graph.js";
 import { network } from "./network.js";
 import { linkTo } from "./places.js";
+import { passesFilter } from "./sidebar.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Json, Monitor } from "./monitor.js" */
 
 const TABLE_ROWS_MAX = 200;
+/** The replicas and the rule stores that get a card each. */
+const CARDS_MAX = 20;
 const DRAWING_PX_MAX = 640;
 
 /** @param {Monitor} monitor */
@@ -19,7 +22,7 @@ export function renderStatus({ status, samples, hasPlaces }) {
     return render(view, h("p", { class: "note" }, hasPlaces ? "The status of the node needs a token without scopes." : "Waiting for the node…"));
   }
   /** @type {Json[]} */
-  const stores = status.stores;
+  const stores = status.stores.filter((/** @type {Json} */ { name }) => passesFilter(name));
   const having = (/** @type {string} */ part) => stores.filter((store) => store[part]);
   const width = Math.min(view.querySelector(".drawing")?.clientWidth || view.clientWidth, DRAWING_PX_MAX);
   render(
@@ -36,9 +39,9 @@ export function renderStatus({ status, samples, hasPlaces }) {
     h("div", { class: "pair" }, card("Peers", h("div", { class: "drawing" }, network(status, width))), card("This node", facts(status), peers(status))),
     card("Stores", storeTable(stores)),
     having("cluster").map(cluster),
-    having("feeds").map(replica),
+    cards(having("feeds"), replica),
     having("mirror").length > 0 && card("Mirrors", mirrors(having("mirror"))),
-    having("rules").map(rules),
+    cards(having("rules"), rules),
     status.topics.length > 0 && card("Topics", topics(status.topics)),
     stores.some((store) => store.forwards.length > 0) && card("Forwards", forwards(stores)),
     stores.some((store) => store.backlogs?.length > 0) && card("Backlogs", backlogs(having("backlogs"))),
@@ -48,6 +51,12 @@ export function renderStatus({ status, samples, hasPlaces }) {
 
 /** @type {(title: string, ...children: (Child | Child[])[]) => Element} */
 const card = (title, ...children) => h("section", { class: "card", "data-key": title }, h("h2", {}, title), ...children);
+
+/** @type {(stores: Json[], draw: (store: Json) => Element) => Child[]} */
+const cards = (stores, draw) => [
+  ...stores.slice(0, CARDS_MAX).map(draw),
+  stores.length > CARDS_MAX && h("p", { class: "note" }, `and ${numberOf(stores.length - CARDS_MAX)} more: filter the stores by name`),
+];
 
 /**
  * A heading that begins with `#` has a column of numbers. A table without rows is left out.
@@ -152,7 +161,7 @@ function roster({ copies = [], peers }) {
   const rows = [...new Set([...known.keys(), ...linked.keys()])].map((key) => {
     const [copy = {}, peer] = [known.get(key), linked.get(key)];
     const contact = peer ? "connected" : copy.last_contact ? momentOf(new Date(copy.last_contact)) : "never";
-    const name = h("span", { title: key }, copy.node ?? peer?.node ?? key.slice(0, 8));
+    const name = h("span", { title: key }, copy.node ?? peer?.node ?? `unnamed replica ${key.slice(0, 4)}`);
     return [name, standing(copy, peer), contact, copy.version ?? "–", numberOf(peer?.ahead), numberOf(peer?.behind)];
   });
   return table(["Replica", "State", "Last contact", "Version", "#Events to receive", "#Events to send"], rows);

@@ -7,31 +7,35 @@ const KEY = `dhlrs token ${location.pathname}`;
 
 /** @type {string | undefined} */
 let token = withStorage((storage) => storage.getItem(KEY)) ?? undefined;
+let isAsking = false;
 
 export const currentToken = () => token;
 
-/** @param {() => void} onChange */
-export function watchToken(onChange) {
-  const keep = (/** @type {string | undefined} */ own) => {
-    token = own;
-    withStorage((storage) => (own === undefined ? storage.removeItem(KEY) : storage.setItem(KEY, own)));
-  };
-  byId("token-form").addEventListener("submit", () => {
-    keep(field("token").value.trim());
-    field("token").value = "";
-    dialog().close();
-    onChange();
-  });
-  dialog().addEventListener("cancel", (event) => event.preventDefault());
-  byId("forget").addEventListener("click", () => {
-    keep(undefined);
-    // The page still shows what the token has read.
-    location.reload();
-  });
+/** @param {string | undefined} own */
+export function keepToken(own) {
+  token = own;
+  withStorage((storage) => (own === undefined ? storage.removeItem(KEY) : storage.setItem(KEY, own)));
 }
 
-export function askForToken() {
+/** @param {() => void} onEnter */
+export function watchToken(onEnter) {
+  byId("token-form").addEventListener("submit", () => {
+    keepToken(field("token").value.trim());
+    field("token").value = "";
+    isAsking = false;
+    dialog().close();
+    onEnter();
+  });
+  dialog().addEventListener("cancel", (event) => event.preventDefault());
+  // A browser closes a dialog at the second Esc, whatever the page says.
+  dialog().addEventListener("close", () => isAsking && !dialog().open && dialog().showModal());
+}
+
+/** @param {boolean} hasDrafts */
+export function askForToken(hasDrafts) {
+  isAsking = true;
   byId("token-note").hidden = token === undefined;
+  byId("token-drafts").hidden = !hasDrafts;
   if (!dialog().open) dialog().showModal();
 }
 

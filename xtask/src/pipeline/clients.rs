@@ -180,12 +180,13 @@ pub(super) fn phones(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(runner::run(run, jobs.map(Job::long), 1))
 }
 
-/// Drives replicas in Firefox. It calls its makers' services at each start, so its step needs network namespaces.
+/// Drives replicas and the inspector in Firefox. It calls its makers' services at each start, so its step needs network namespaces.
 pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let modules = install::node(run.workspace, "firefox", &[FIREFOX_PLAYWRIGHT])?;
     let mut variables = vec![("DHLRS_PLAYWRIGHT", modules.join("playwright-core"))];
     variables.extend(find_program("firefox").map(|path| ("DHLRS_FIREFOX", path)));
-    let jobs = replica_tests(run)?.into_iter();
+    let inspector = page_tests(run, &INSPECTOR, Extent::All, &[])?;
+    let jobs = replica_tests(run)?.into_iter().chain(inspector);
     Ok(runner::run(
         run,
         jobs.map(|job| job.envs(&variables).slow()),

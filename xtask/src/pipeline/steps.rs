@@ -117,7 +117,7 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).with_kafka().long(),
     Step::new("phones", Lane::Processes, "all tests of copies in Chromium pass, with 20 kills and 200 loads", clients::phones)
         .after(&[BUILD, "web"]).needs(&[NODE, PYTHON, CHROMIUM]).long(),
-    Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
+    Step::new("firefox", Lane::Processes, "in Firefox, replicas keep their writes and converge, and the inspector works", clients::firefox)
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, PYTHON, FIREFOX, NAMESPACES]).long(),
     Step::new("long-holders", Lane::Processes, "four languages count under one lock, through 24 faults",
         |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),

@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 
 import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode, mockServer } from "../../../../clients/js/test/node.js";
-import { drawnRows, enterPair, eventually, launch, newTab, shows } from "./browser.js";
+import { drawnRows, eventually, launch, newTab, shows } from "./browser.js";
 
 const [WRITER, READER] = ["example-token-for-the-writer", "example-token-for-the-reader"];
 
@@ -67,10 +67,7 @@ test("the page asks for a token, keeps it for the tab, and stays within its plac
   await store.set("orders.o1", 2);
   await eventually(async () => assert.deepEqual(await drawnRows(page), [[1, "o1", "2"]]));
   await shows(page, "#link", /^live$/);
-  await shows(page, "#details", /^1 child/);
-  await page.getByRole("button", { name: "Add child" }).click();
-  await enterPair(page, "o2", "1");
-  await shows(page, "#editor-note", /for reading only/);
+  await eventually(async () => assert.equal(await page.getByLabel("o1", { exact: true }).inputValue(), "2"));
   await page.getByRole("link", { name: "Node", exact: true }).click();
   await shows(page, "#node", /needs a token without scopes/);
   assert.doesNotMatch(page.url(), /example-token/);

@@ -48,7 +48,7 @@ export async function newTab(browser, url, options = {}) {
   page.problems = [];
   page.on("pageerror", (error) => page.problems.push(error.stack));
   page.on("console", (line) => line.type() === "error" && page.problems.push(line.text()));
-  page.on("dialog", (dialog) => page.problems.push(`dialog: ${dialog.message()}`) && dialog.dismiss());
+  page.on("dialog", (dialog) => (page.answer ? page.answer(dialog) : page.problems.push(`dialog: ${dialog.message()}`) && dialog.dismiss()));
   page.on("request", (request) => new URL(request.url()).origin !== url && page.problems.push(`request: ${request.url()}`));
   page.calls = [];
   page.on("request", (request) => page.calls.push(request.url().slice(url.length)));
@@ -82,6 +82,25 @@ export async function eventually(check, msMax = WAIT_MS_MAX) {
 export function shows(page, selector, pattern) {
   return eventually(async () => assert.match(await page.locator(selector).innerText(), pattern));
 }
+
+/** Runs an action that must open a dialog of the browser, and answers that dialog. Returns its type and its message. */
+export async function asks(page, isAccepted, action) {
+  let asked;
+  page.answer = async (dialog) => {
+    page.answer = undefined;
+    await (isAccepted ? dialog.accept() : dialog.dismiss());
+    asked = `${dialog.type()} ${dialog.message()}`;
+  };
+  await action();
+  await eventually(() => assert.ok(asked));
+  return asked;
+}
+
+/** Leaves out the failed requests, which a browser logs as errors. */
+export const ofOtherCause = (problems) => problems.filter((text) =>
+  !/^(Failed to load resource|WebSocket connection to)|can’t establish a connection|was interrupted while the page was loading/.test(text));
+
+export const button = (page, name) => page.getByRole("button", { name, exact: true });
 
 /** Types a name and a value into the editor, once it has the focus, and saves them. */
 export async function enterPair(page, name, value) {

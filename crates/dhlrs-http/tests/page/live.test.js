@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 
 import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
-import { drawnRows, eventually, launch, newTab, rowOf, shows } from "./browser.js";
+import { drawnRows, eventually, launch, newTab, ofOtherCause, rowOf, shows } from "./browser.js";
 
 const RECOVERY_MS_MAX = 5_000;
 /** The aim is one second. The rest is for a debug build on a loaded machine. */
@@ -33,7 +33,6 @@ function rowsOf(bag, depth = 1) {
 }
 
 const exported = async (node) => rowsOf(JSON.parse(await node.run("export", "//main")));
-const ofOtherCause = (problems) => problems.filter((text) => !/^(Failed to load resource|WebSocket connection to)/.test(text));
 
 test("after 1,000 changes and SIGKILL, the page shows what `export` shows", async (t) => {
   const { node, page, store } = await setUp(t, "--data", "data");

@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 
 import { Decimal, Timestamp, connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
-import { drawnRows, enterPair, eventually, launch, newTab, rowOf, shows } from "./browser.js";
+import { button, drawnRows, enterPair, eventually, launch, newTab, rowOf, shows } from "./browser.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 
@@ -31,7 +31,6 @@ async function open(t, hash, { statuses = [], ...options } = {}) {
   return page;
 }
 
-const button = (page, name) => page.getByRole("button", { name, exact: true });
 const holds = (path, value) => eventually(async () => assert.deepEqual(await store.get(path), value));
 
 test("edits with the keyboard alone reach the store, with their types", async (t) => {
@@ -53,7 +52,7 @@ test("edits with the keyboard alone reach the store, with their types", async (t
   await page.locator("#editor-save:focus").waitFor();
   await press("Enter");
   await holds("order.note", undefined);
-  await shows(page, "#shown-value", /^1 child$/);
+  await shows(page, "#record", /^total\s+decimal\s*$/);
 
   await button(page, "Add child").press("Enter");
   await enterPair(page, "a.b", "9223372036854775807");
@@ -87,6 +86,7 @@ test("a conflict is shown, and overwritten only on request", async (t) => {
   await button(page, "Add child").click();
   await enterPair(page, "n", "1");
   await shows(page, "#editor-note", /exists already/);
+  await button(page, "Cancel").click();
   await button(page, "Remove").first().click();
   await store.set("busy.n", 2);
   await page.locator("#editor-save").click();
@@ -206,7 +206,7 @@ test("the table filters, sorts, pages and exports text as text", async (t) => {
   await button(page, "total").dblclick();
   await shows(page, "#records tbody", /^o249/);
   const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export CSV").click()]);
-  assert.equal(readFileSync(await download.path(), "utf8"), `\ufeff$label,total,note\r\no249,249,'=1+1\r\no248,248,"${MARKUP}"\r\n`);
+  assert.equal(readFileSync(await download.path(), "utf8"), `label,total,note\no249,249,'=1+1\no248,248,${MARKUP}\n`);
 });
 
 test("the table shows plain text, local times, photos first, and the rows with a conflict", async (t) => {
