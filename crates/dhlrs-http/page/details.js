@@ -192,8 +192,8 @@ export class Details {
       ["rename", "Rename", node && parent && !isItem(path, parent)],
       ["remove", "Remove", node && path !== ""],
     ]);
-    render(byId("details-head"), crumbsOf(this.#scope, path), actions.map(([action, text, isOffered]) =>
-      canEdit && isOffered && h("button", { "data-key": action, "data-action": action }, text)));
+    const buttons = actions.map(([action, text, isOffered]) => isOffered && h("button", { "data-key": action, "data-action": action }, text));
+    render(byId("details-head"), crumbsOf(this.#scope, path), canEdit && h("div", { class: "actions" }, buttons));
     render(byId("details-conflicts"), conflicts.length > 0 && [h("h3", {}, "Concurrent values"), ...this.#conflicts.cards(conflicts)]);
     this.#tiles.draw(byId("details-conflicts"));
     this.#form.show(path, fields);

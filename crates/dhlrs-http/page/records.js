@@ -102,14 +102,14 @@ export class Records {
     const { rows = [], notes = [], after, count } = this.#found ?? {};
     const [columns, first] = [columnsOf(rows), this.#cursors.length * PAGE_ROWS_MAX];
     const mayWrite = this.#scope.mayWrite(this.#path);
-    render(
-      byId("records-head"),
-      crumbsOf(this.#scope, this.#path),
+    render(byId("records-head"), crumbsOf(this.#scope, this.#path), h(
+      "div",
+      { class: "actions" },
       // An import needs the right to read the whole store.
       mayWrite && this.#scope.root === "" && h("button", { "data-action": "import" }, "Import"),
       ["csv", "json"].map((format) => h("button", { "data-action": "export", "data-for": format, disabled: rows.length === 0 }, `Export ${format.toUpperCase()}`)),
       mayWrite && h("button", { class: "primary", "data-action": "add" }, "New record"),
-    );
+    ));
     render(
       byId("records-notes"),
       error !== undefined && h("p", { class: "note bad" }, messageOf(error)),

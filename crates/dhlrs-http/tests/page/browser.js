@@ -3,8 +3,9 @@
 // With `DHLRS_FIREFOX`, that program takes the place of Chromium. `DHLRS_PLAYWRIGHT` names another playwright-core.
 
 import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
-import { networkInterfaces } from "node:os";
+import { networkInterfaces, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -20,6 +21,22 @@ export function launch(profile, options = {}) {
   const [browser, own] = DHLRS_FIREFOX ? [firefox, firefoxOptions()] : [chromium, chromiumOptions()];
   const all = { ...own, ...options };
   return profile ? browser.launchPersistentContext(profile, all) : browser.launch(all);
+}
+
+/** A browser for `downloads`. Playwright reports no download of Firefox, so the tests look into a directory. */
+export async function launchWithDownloads() {
+  const downloadsPath = mkdtempSync(join(tmpdir(), "dhlrs-downloads-"));
+  process.once("exit", () => rmSync(downloadsPath, { recursive: true, force: true }));
+  return Object.assign(await launch(undefined, { downloadsPath }), { downloadsPath });
+}
+
+/** Presses a button, and waits until it has saved a file with this content. */
+export async function downloads(page, name, content) {
+  const folder = page.context().browser().downloadsPath;
+  const before = readdirSync(folder);
+  await button(page, name).click();
+  const added = () => readdirSync(folder).filter((file) => !before.includes(file));
+  await eventually(() => assert.deepEqual(added().map((file) => readFileSync(join(folder, file), "utf8")), [content]));
 }
 
 /** The program, and the arguments that keep it on loopback. */
@@ -52,9 +69,9 @@ export async function newTab(browser, url, options = {}) {
   page.on("request", (request) => new URL(request.url()).origin !== url && page.problems.push(`request: ${request.url()}`));
   page.calls = [];
   page.on("request", (request) => page.calls.push(request.url().slice(url.length)));
-  page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => {
+  await onFrameSent(page, (payload) => {
     for (const [, call] of String(payload).matchAll(/\t(.*)/g)) page.calls.push(JSON.parse(call).url);
-  }));
+  });
   if (DHLRS_PAGE_DIR) {
     const real = (await fetch(url, { method: "HEAD" })).headers;
     const headers = Object.fromEntries(["content-security-policy", "x-content-type-options"].map((name) => [name, real.get(name)]));
@@ -64,6 +81,19 @@ export async function newTab(browser, url, options = {}) {
     });
   }
   return page;
+}
+
+/** Playwright reports no frames of Firefox, so there the page does. */
+async function onFrameSent(page, listener) {
+  if (!DHLRS_FIREFOX) return page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => listener(payload)));
+  await page.exposeFunction("noteFrame", listener);
+  await page.addInitScript(() => {
+    const { send } = WebSocket.prototype;
+    WebSocket.prototype.send = function (payload) {
+      globalThis.noteFrame(String(payload)).catch(() => {});
+      send.call(this, payload);
+    };
+  });
 }
 
 /** Repeats `check` until it throws nothing. */

@@ -10,13 +10,13 @@ import { crc32, deflateSync } from "node:zlib";
 
 import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode, mockServer } from "../../../../clients/js/test/node.js";
-import { eventually, launch, newTab, ofOtherCause } from "./browser.js";
+import { eventually, launchWithDownloads, newTab, ofOtherCause } from "./browser.js";
 
 export const PHONE = { viewport: { width: 390, height: 800 } };
 export const [OWNER, ANNA, ANNA_AGAIN, BEN] = ["owner", "anna", "anna-again", "ben"].map((name) => `example-token-of-the-user-${name}`);
 
 let browser;
-before(async () => (browser = await launch()));
+before(async () => (browser = await launchWithDownloads()));
 after(() => browser.close());
 
 /** With `tokens`, the node has those lines and one for `OWNER`. */

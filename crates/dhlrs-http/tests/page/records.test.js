@@ -1,11 +1,10 @@
 // Daily work with records: forms, files, renames, imports, exports and conflicts.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { Decimal } from "../../../../clients/js/src/index.js";
-import { button, eventually, shows } from "./browser.js";
+import { button, downloads, eventually, shows } from "./browser.js";
 import { PHONE, attached, choose, hasText, holds, labelled, open, picture, showsPictures, started, view } from "./desk.js";
 
 test("a record opens as a form with all its fields, also on a phone", async (t) => {
@@ -40,6 +39,7 @@ test("a record opens as a form with all its fields, also on a phone", async (t) 
   await page.locator("#record footer").waitFor({ state: "detached" });
   await labelled(page, "name").fill("Ghost");
   await store.remove("people.anna");
+  await shows(page, "#details", /Nothing is at this path/);
   await button(page, "Save").click();
   await shows(page, "#record footer", /removed or renamed/);
   await hasText(labelled(page, "name"), "Ghost");
@@ -137,10 +137,8 @@ test("a file is imported after a preview, and the table is exported", async (t) 
   await shows(page, "#importer-notes", /Imported/);
   assert.deepEqual(await store.get("parts"), { p1: { id: "p1", count: 5 }, p2: { id: "p2", count: 7 } });
   await button(dialog, "Close").click();
-  for (const [name, content] of [["Export CSV", "id,count\np2,7\n"], ["Export JSON", '{\n"p2":{"id":"p2","count":7}\n}\n']]) {
-    const [download] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
-    assert.equal(readFileSync(await download.path(), "utf8"), content);
-  }
+  await downloads(page, "Export CSV", "id,count\np2,7\n");
+  await downloads(page, "Export JSON", '{\n"p2":{"id":"p2","count":7}\n}\n');
 });
 
 test("each value of a conflict can be kept, and a saved winner closes its conflict", async (t) => {

@@ -1,19 +1,19 @@
 // What a person does in the inspector.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
 import { Decimal, Timestamp, connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
-import { button, drawnRows, enterPair, eventually, launch, newTab, rowOf, shows } from "./browser.js";
+import { button, downloads, drawnRows, enterPair, eventually, launchWithDownloads, newTab, rowOf, shows } from "./browser.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 
 const node = new TestNode("--name", "test/base", "--data", "data", "--store", "main", "--store", "field=replicated");
 let browser, client, store;
 before(async () => {
-  [browser] = await Promise.all([launch(), node.start()]);
+  [browser] = await Promise.all([launchWithDownloads(), node.start()]);
   client = connect(node.url, { exactFloats: true });
   store = client.store("main");
 });
@@ -29,6 +29,12 @@ async function open(t, hash, { statuses = [], ...options } = {}) {
   await page.goto(`${node.url}/#${hash}`);
   await eventually(() => assert.ok(page.calls.includes("/v2/streams")));
   return page;
+}
+
+/** A screenshot of the inspector itself would add a style to it, which its policy refuses. */
+async function blankPicture(width, height) {
+  const page = await browser.newPage();
+  return page.screenshot({ clip: { x: 0, y: 0, width, height } }).finally(() => page.close());
 }
 
 const holds = (path, value) => eventually(async () => assert.deepEqual(await store.get(path), value));
@@ -115,8 +121,7 @@ test("markup in labels, values, attributes, reasons and file names stays text", 
   await shows(page, "#details", /Attachment.*<img>\.html.*Attributes.*<img>.*History.*onerror/s);
   await shows(page, "#details", /History.*anonymous:http.*onerror.*onerror/s);
   await shows(page, "#changes", /onerror.*onerror.*onerror/s);
-  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
-  assert.equal(readFileSync(await download.path(), "utf8"), "<script>alert(1)</script>");
+  await downloads(page, "Download", "<script>alert(1)</script>");
   await field.set("text", MARKUP);
   await page.getByLabel("Path or pattern").fill("*");
   await page.keyboard.press("Enter");
@@ -174,7 +179,7 @@ test("a record shows with a short label, its picture, and one entry for each wri
   const field = connect(node.url).store("field");
   const { path } = await field.append("huts", { name: "Ridge", beds: 6 });
   const page = await open(t, `store=field&path=${path}`);
-  const picture = await page.screenshot({ clip: { x: 0, y: 0, width: 960, height: 100 } });
+  const picture = await blankPicture(960, 100);
   await field.attach(`${path}.photo`, picture, { name: "roof.png", type: "image/png" });
   await eventually(async () => {
     const [attached, appended, ...others] = await page.locator(".write ol").allInnerTexts();
@@ -205,8 +210,7 @@ test("the table filters, sorts, pages and exports text as text", async (t) => {
   }
   await button(page, "total").dblclick();
   await shows(page, "#records tbody", /^o249/);
-  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export CSV").click()]);
-  assert.equal(readFileSync(await download.path(), "utf8"), `label,total,note\no249,249,'=1+1\no248,248,${MARKUP}\n`);
+  await downloads(page, "Export CSV", `label,total,note\no249,249,'=1+1\no248,248,${MARKUP}\n`);
 });
 
 test("the table shows plain text, local times, photos first, and the rows with a conflict", async (t) => {
@@ -218,7 +222,7 @@ test("the table shows plain text, local times, photos first, and the rows with a
   const read = new Timestamp("2026-01-31T20:00:05.5Z");
   await field.set("gauges", { "g.1": { level: 4, note: 'A "dry"\nbed', read }, g: { level: 5, note: MARKUP } });
   const page = await open(t, "store=field&path=gauges&view=records", { timezoneId: "Asia/Kolkata" });
-  const picture = await page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 100 } });
+  const picture = await blankPicture(200, 100);
   await field.attach("gauges.g.photo", picture, { name: "bank.png", type: "image/png" });
   const cellsOf = (label) => page.locator(`#records tr[data-key="${label}"] td`).allInnerTexts();
   await shows(page, "#records thead", /^\$label\s+photo\s+level\s+note\s+read\s*$/);
