@@ -138,7 +138,7 @@ export class Tiles {
     const { requests, signal } = this.#scope;
     const isWanted = () => this.#canvases.has(canvas) && !signal.aborted;
     if (!isWanted()) return;
-    const content = await requests.download(String(canvas.dataset.path), { attachment: true, blob: canvas.dataset.hash }).catch(() => undefined);
+    const content = await requests.download(String(canvas.dataset.path), { attachment: true, hash: canvas.dataset.hash }).catch(() => undefined);
     if (!content) return void setTimeout(() => isWanted() && this.#observer.observe(canvas), TILE_RETRY_MS);
     // A damaged picture leaves its tile blank. The view of its bag node gives the reason.
     const picture = await createImageBitmap(content.slice()).catch(() => undefined);

@@ -48,7 +48,7 @@ export class Conflicts {
       keep: on((conflict, value) => (conflict.kind === "concurrent" || confirm(`This replaces all that is at ${conflict.path}. Go on?`)) && this.#keep(conflict, value)),
       restore: on(({ path }) => store.restoreRecord(path)),
       dismiss: on(({ path }) => confirm(`Give up the edit of ${path} on all replicas?`) && store.dismissRecords(path)),
-      fetch: on(async ({ path }, { file }) => save(await requests.download(path, { attachment: true, blob: file.hash }), file.name || "attachment")),
+      fetch: on(async ({ path }, { file }) => save(await requests.download(path, { attachment: true, hash: file.hash }), file.name || "attachment")),
     });
     void this.#follow();
   }
@@ -86,7 +86,7 @@ export class Conflicts {
   async #keep(conflict, { value, file }) {
     const [{ store, requests }, { path, attr, kind }] = [this.#scope, conflict];
     // The file that has lost may be only at another replica.
-    const content = file?.hash && (await requests.download(path, { attachment: true, blob: file.hash }));
+    const content = file?.hash && (await requests.download(path, { attachment: true, hash: file.hash }));
     const condition = { if: (await presentRow(store, path))?.revision ?? "missing" };
     const isAsShown = (await store.conflicts(path)).some((own) => idOf(own) === idOf(conflict));
     if (!isAsShown) throw new Error("Another writer has changed it meanwhile. Nothing was written.");

@@ -47,7 +47,10 @@ pub(crate) fn with_options(
 }
 
 /// Like [`with_options`], for a caller that has checked the names of the parameters.
-pub(super) fn shaped(search: SearchBuilder, parameters: &Parameters) -> Result<SearchBuilder, Failure> {
+pub(super) fn shaped(
+    search: SearchBuilder,
+    parameters: &Parameters,
+) -> Result<SearchBuilder, Failure> {
     let mut search = search.timeout(Duration::from_millis(QUERY_MS_MAX));
     search = parameters
         .text("where")
