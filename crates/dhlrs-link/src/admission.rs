@@ -155,11 +155,15 @@ impl Admission {
                  members the same $DHLRS_SECRET",
             );
         }
+        let lent_name = self.lent.get(&peer.key);
+        if lent_name.is_some_and(|name| *name != peer.name) && !self.keys.contains_key(&peer.key) {
+            return Some("the key is signed in under another name");
+        }
         if self.admits_any || approach != Approach::Unknown && !self.requires_key {
             return None;
         }
         match self.keys.get(&peer.key) {
-            None if self.lent.get(&peer.key) == Some(&peer.name) => None,
+            None if lent_name.is_some() => None,
             None => Some(NOT_LISTED),
             Some(names) if !names.is_empty() && !names.contains(&peer.name) => {
                 Some("the key is listed for other names only")
