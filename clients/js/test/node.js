@@ -68,6 +68,11 @@ export class TestNode {
     throw new Error(`the node has not started: ${log}`);
   }
 
+  /** Later starts lack the option `name` whose value begins with `start`. */
+  dropOption(name, start) {
+    this.#arguments.splice(this.#arguments.findIndex((word, at, all) => word === name && all[at + 1].startsWith(start)), 2);
+  }
+
   async kill() {
     this.#process?.kill("SIGKILL");
     await this.#exit;

@@ -19,18 +19,20 @@ impl NodeHandle {
         self.has_store(store) || self.shared.templates.of(store).is_some()
     }
 
-    /// Returns the store of a template for the value of a claim.
+    /// Returns the store of a template for the value of a claim. The template may be that of an earlier start.
     ///
     /// # Errors
     ///
     /// The node lacks this template, or the template has not created the store of that name.
     #[doc(hidden)]
     pub fn claimed_store(&self, prefix: &StorePrefix, claim: &str) -> Result<StoreName, String> {
-        self.check_template(prefix)?;
+        if !self.shared.templates.ledger().prefixes.contains(prefix) {
+            self.check_template(prefix)?;
+        }
         let store = prefix
             .store_of(claim)
             .ok_or("the claim gives no valid name")?;
-        match self.shared.templates.of(&store) {
+        match self.shared.templates.ledger().prefix_of(&store) {
             Some(_) => Ok(store),
             None => Err(format!(
                 "the template {prefix} has not created the store {store}"

@@ -154,7 +154,7 @@ impl Line {
         self.pattern.places.iter().filter_map(move |place| {
             if let Some((prefix, _)) = self.claim_of_store(place) {
                 let why = node.check_template(&prefix).err()?;
-                return Some(format!("the line `{self}` of the JWT file grants nothing, because {why}"));
+                return Some(format!("the line `{self}` of the JWT file gives new users no store, because {why}"));
             }
             let store = place.store.name().filter(|name| lacking.contains(name))?;
             Some(format!(
