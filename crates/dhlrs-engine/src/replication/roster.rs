@@ -255,11 +255,13 @@ pub(super) fn grant_problems(roster: &Roster, peers: &Peers, stores: &Stores) ->
             // A browser that signs in has no line. It links only with this node, which enforces its rights. In the store of
             // a template, a key that was never a neighbour is the node's own from before a restore.
             let has_met = || roster.contacts.contains_key(&(name.clone(), key));
-            if store.is_browser(&key) || stores.has_template_for(name) && !has_met() {
-                continue;
-            }
             let mut principals = peers.principals_of(&Holder::Key(key, None));
             principals.retain(|(_, principal)| matches!(principal.kind(), Key | Allowed | Own));
+            if principals.is_empty()
+                && (store.is_browser(&key) || stores.has_template_for(name) && !has_met())
+            {
+                continue;
+            }
             let permits = principals
                 .iter()
                 .flat_map(|(_, principal)| principal.permits());

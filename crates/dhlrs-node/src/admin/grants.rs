@@ -24,6 +24,8 @@ pub(super) struct Grants<'a> {
     node: &'a NodeHandle,
     /// The permits that select the stores.
     among: Vec<Permit>,
+    /// Whether the rights are those of a token. Nobody else adapts such a key's grant.
+    follows_token: bool,
 }
 
 /// A replicated store, and the status of one key in it.
@@ -71,6 +73,12 @@ impl Replica {
         self.grant.as_ref().is_some_and(Capability::is_empty)
     }
 
+    /// Whether the key has a grant whose path leaves out a part of `writable`.
+    fn is_granted_less(&self) -> bool {
+        let prefix = self.grant.as_ref().and_then(prefix_of);
+        prefix.is_some_and(|prefix| self.writable.iter().any(|path| !path.starts_with(&prefix)))
+    }
+
     /// Returns the part of the key's grant that lies within `writable`. A grant has only one path, so the part is empty if
     /// it would need several. `None`: the grant needs no change.
     fn narrowed_grant(&self) -> Option<Capability> {
@@ -107,11 +115,22 @@ impl<'a> Grants<'a> {
         permits: impl IntoIterator<Item = &'p Permit>,
     ) -> Self {
         let among = permits.into_iter().cloned().collect();
-        Self { node, among }
+        Self {
+            node,
+            among,
+            follows_token: false,
+        }
+    }
+
+    pub(super) fn of_token(node: &'a NodeHandle, permits: &[Permit]) -> Self {
+        Self {
+            follows_token: true,
+            ..Self::among(node, permits)
+        }
     }
 
     /// Grants a key write access to the store, or to the single path that its access lines allow. An existing grant is
-    /// left unchanged, even if it is restricted or revoked, unless it is empty.
+    /// left unchanged, even if it is restricted or revoked, unless it is empty, or covers less than a token.
     pub(super) async fn welcome(
         &self,
         key: PublicKey,
@@ -127,20 +146,29 @@ impl<'a> Grants<'a> {
                 continue;
             };
             let is_empty = replica.has_empty_grant();
+            let is_outgrown = self.follows_token && replica.is_granted_less();
             let mut is_writable = right >= Right::Write || replica.is_granted_within && !is_empty;
             let limits = Capability {
                 operations: Operations::ALL,
                 ..replica.grant.unwrap_or_default()
             };
             if let (Some(_), [path]) = (replica.root, &replica.writable[..])
-                && (!replica.was_granted || is_empty)
+                && (!replica.was_granted || is_empty || is_outgrown)
                 && let Some(capability) = capability_for(path, limits)
             {
                 // Only the node with the root key can grant.
                 let granted = self.node.local(&replica.name).grant(key, capability).await;
-                is_writable |= granted.is_ok();
-                welcome.lacks_grant |=
-                    granted.is_err_and(|error| error.is_outage() || replica.stopped_at.is_some());
+                match granted {
+                    Ok(()) => is_writable = true,
+                    Err(error) if error.is_outage() || replica.stopped_at.is_some() => {
+                        welcome.lacks_grant = true;
+                    }
+                    Err(error) if self.follows_token => {
+                        tracing::warn!(store = %replica.name, "the replica of a user gets no grant: {error}");
+                        is_writable = false;
+                    }
+                    Err(_) => {}
+                }
             }
             welcome.stores.push(JoinedStore {
                 name: replica.name,
@@ -302,20 +330,8 @@ impl<'a> Grants<'a> {
         lines: &[KeyLine],
     ) -> Result<Vec<StoreName>, Error> {
         let replicas = self.replicas(key, lines).await?.into_iter();
-        let narrow = replicas.filter(|replica| {
-            let is_outside = |prefix| {
-                replica
-                    .writable
-                    .iter()
-                    .any(|path| !path.starts_with(&prefix))
-            };
-            replica.has_empty_grant()
-                || replica
-                    .grant
-                    .as_ref()
-                    .and_then(prefix_of)
-                    .is_some_and(is_outside)
-        });
+        let narrow =
+            replicas.filter(|replica| replica.has_empty_grant() || replica.is_granted_less());
         Ok(narrow.map(|replica| replica.name).collect())
     }
 

@@ -84,7 +84,7 @@ impl NodeHandle {
             invited_until: None,
             permit: permit.clone(),
         }));
-        let grants = Grants::among(self, &permits);
+        let grants = Grants::of_token(self, &permits);
         if let Some(old_key) = old_key.filter(|old| *old != key) {
             grants.retire(old_key).await?;
         }
