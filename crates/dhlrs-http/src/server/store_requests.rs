@@ -34,7 +34,12 @@ pub(super) async fn execute(
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
-    let is_write = !request.method.is_safe();
+    let parameters = Parameters::parse(request.uri.query());
+    // A move finds nothing in a new store.
+    let is_move = parameters
+        .as_ref()
+        .is_ok_and(|all| all.text("move").is_some());
+    let is_write = !request.method.is_safe() && !is_move;
     target.create_if_new(&api.node, principal, is_write).await?;
     if !target.is_settled() {
         Box::pin(target.settle(&api.node, principal)).await?;
@@ -49,7 +54,7 @@ pub(super) async fn execute(
         }
         return Err(unreadable);
     }
-    let mut parameters = Parameters::parse(request.uri.query())?;
+    let mut parameters = parameters?;
     let is_history = parameters.text("at").is_some() || parameters.text("history").is_some();
     target.read_by(principal, is_history && request.method.is_safe());
     if let Some(token) = parameters.take("reach")? {
