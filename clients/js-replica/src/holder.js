@@ -123,7 +123,7 @@ export class Holder {
   async #open(text, { invitation, url, keepsFiles }) {
     await this.#startIfNeeded();
     const link = () => url ?? this.#membership?.url ?? linkOf(location.origin);
-    if (this.#loan && !storeOf(this.#membership, text)) await this.#signIn(text, link());
+    if (this.#loan && (!storeOf(this.#membership, text) || link() !== this.#membership?.url)) await this.#signIn(text, link());
     const opened = await this.#change(async () => {
       const earlier = this.#membership;
       if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link());
@@ -155,6 +155,9 @@ export class Holder {
     const stores = [...storesToAsk(earlier), ...(added === undefined ? [] : [added])];
     const keys = earlier ? { seed: earlier.seed } : await keysToJoin(this.#database, earlier);
     const answer = await loan.request(url, keys, stores);
+    if (earlier && earlier.url !== url && earlier.base !== answer.base) {
+      throw new DhlrsError("invalid", `this replica belongs to the server at ${earlier.url}, and ${url} is another one`, { hint: "give each server a `database`" });
+    }
     const error = added === undefined ? undefined : answer.asked[added].error;
     if (error) throw new DhlrsError(error.kind, error.message);
     await this.#change(async () => {

@@ -8,6 +8,7 @@ import { decodeHistoryRow } from "./client/rows.js";
 import { warnOfQueryNotes } from "./client/warnings.js";
 import { harmless } from "./endpoint.js";
 import { exportOf } from "./export.js";
+import { Tabs } from "./tabs.js";
 
 /** @import { ReadOptions } from "./client/document-store.js" */
 /** @import { Request } from "./client/http.js" */
@@ -58,7 +59,7 @@ export class Replica extends DocumentStore {
 
   /**
    * @param {import("./endpoint.js").Endpoint} endpoint
-   * @param {import("./tabs.js").Tabs} tabs
+   * @param {Tabs} tabs
    */
   constructor(endpoint, tabs) {
     super(endpoint, endpoint, "", "copy", endpoint.turns);
@@ -284,9 +285,16 @@ export class Replica extends DocumentStore {
     const { user } = this.#tabs;
     if (!user) throw new DhlrsError("invalid", "this replica has joined by an invitation, so it has no user", { hint: "call `destroy()`" });
     await user.forget();
-    const kept = await this.destroy().then(() => false, () => true);
-    await this.close();
-    return { kept };
+    try {
+      // The replica closes by itself if the sign-in library has signed out first.
+      await this.destroy().catch((error) => (this.#tabs.isClosed ? destroyClosed(user) : Promise.reject(error)));
+      return { kept: false };
+    } catch (error) {
+      if (Object(error).kind !== "unsent") throw error;
+      return { kept: true };
+    } finally {
+      await this.close();
+    }
   }
 
   /**
@@ -332,4 +340,10 @@ export class Replica extends DocumentStore {
   async #ask(call) {
     return JSON.parse((await this.#endpoint.call(call)).text);
   }
+}
+
+/** @param {import("./user.js").User} user */
+async function destroyClosed(user) {
+  const tabs = new Tabs(user.database, user);
+  await tabs.call({ op: "destroy", store: "", force: false, key: crypto.randomUUID() }).finally(() => tabs.close());
 }

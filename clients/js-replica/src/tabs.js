@@ -137,6 +137,8 @@ export class Tabs {
   #ping() {
     const pings = this.#pings;
     if (this.#holder || this.#isFrozen || (globalThis.document?.hidden && this.#pending.size === 0)) return;
+    // The token function of the holder's tab may be stuck with an expired token.
+    void this.user?.token().then((token) => this.#post({ type: "token", token }), () => {});
     if (pings.unanswered++ < pings.max) return this.#post({ type: "ping" });
     [pings.unanswered, pings.max] = [0, 2 * pings.max];
     this.#release.abort();
@@ -147,6 +149,7 @@ export class Tabs {
   #receive(message) {
     const { type, term, id } = message;
     if (type === "changed") this.#notify(message.store);
+    else if (type === "token" && this.#holder && this.user?.offer(message.token)) void this.#serve({ op: "linkNow", store: "" }, () => {});
     else if (type === "answer" && term === this.#term) this.#settle(message);
     else if (type === "holder" && !this.#holder) this.#beginTerm(term);
     else if (type === "ping" && this.#holder) this.#post({ type: "holder", term: this.#term });

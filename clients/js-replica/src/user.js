@@ -2,7 +2,7 @@
 
 import { Bearer } from "./client/bearer.js";
 import { DhlrsError } from "./client/errors.js";
-import { userChanged } from "./client/present-user.js";
+import { claimsOf, userChanged } from "./client/present-user.js";
 import { lockOf, openDatabase } from "./platform.js";
 
 /** @import { Token } from "./client/bearer.js" */
@@ -14,6 +14,8 @@ export class User {
   #present;
   #name;
   #sharedDatabase;
+  /** The token of another tab, which may expire later. */
+  #offered = "";
 
   /**
    * Finds the user in the token without verifying it, so an expired one will do. If the function fails, as it may without a
@@ -49,7 +51,14 @@ export class User {
     this.#present.refused ??= refused;
     const { token, name } = await this.#present.ask();
     if (!token || name !== this.#name) throw userChanged();
-    return token;
+    return expiryOf(this.#offered) > expiryOf(token) && this.#offered !== refused ? this.#offered : token;
+  }
+
+  /** @type {(token: string) => boolean} Takes the token of another tab of this user. Returns whether it is the newest such token. */
+  offer(token) {
+    const isNewer = expiryOf(token) > expiryOf(this.#offered);
+    if (isNewer) this.#offered = token;
+    return isNewer;
   }
 
   /** @type {(listener: () => void, signal: AbortSignal) => void} */
@@ -62,6 +71,9 @@ export class User {
     await replaceLast(this.#sharedDatabase, (last) => (last === this.#name ? undefined : last));
   }
 }
+
+/** @param {string} token */
+const expiryOf = (token) => Number(claimsOf(token).exp ?? 0);
 
 /** @type {(database: string, next: (last?: string) => string | undefined) => Promise<string | undefined>} Returns the earlier user. */
 function replaceLast(database, next) {

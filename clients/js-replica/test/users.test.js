@@ -75,6 +75,61 @@ test("the rights end with the token, and a new token keeps the link", async (t) 
   for await (const { connected } of own.live(() => own.status(), { signal: AbortSignal.timeout(6_000) })) assert.ok(connected);
 });
 
+test("the token of another tab replaces an expired one", async (t) => {
+  const office = await startOffice(t);
+  const phone = await office.device(tokenOf("ana"));
+  await (await phone.open()).close();
+  await statusHas(await phone.open("tech-{sub}", { token: tokenOf("ana", { seconds: -5 }) }), { problems: [{ kind: "token_refused" }] });
+  const fresh = await phone.open();
+  await fresh.set("n", 1);
+  await eventually(async () => assert.equal(await office.dispatcher.store("tech-ana").get("n"), 1));
+});
+
+test("a replica takes a new address of its server, but no other server", async (t) => {
+  const [office, other] = [await startOffice(t), await startOffice(t)];
+  const phone = await office.device(tokenOf("ana"));
+  await (await phone.open()).set("secret", 1);
+  for (const store of ["parts", "tech-{sub}"]) await assert.rejects(phone.open(store, { url: other.url }), /is another one/);
+  await (await phone.open("tech-{sub}", { url: office.url })).sync();
+  assert.deepEqual(await Promise.all([office, other].map((own) => own.dispatcher.store("tech-ana").get("secret"))), [1, undefined]);
+});
+
+test("wider rights reach a replica", async (t) => {
+  const office = await startOffice(t, { rights: "read parts\nwrite parts/a" });
+  const parts = await (await office.device(tokenOf("ana"))).open("parts");
+  await parts.set("a.n", 1);
+  await assert.rejects(parts.set("b.n", 1), { kind: "not_granted" });
+  writeFileSync(join(office.folder, "jwt"), jwtFile("write parts"));
+  await eventually(() => parts.set("b.n", 2));
+  await parts.sync();
+  assert.deepEqual(JSON.parse(await office.run("get", "//parts")), { a: { n: 1 }, b: { n: 2 } });
+});
+
+test("a sign-out deletes the stores after the sign-in library has signed out", async (t) => {
+  const office = await startOffice(t);
+  const phone = await office.device(tokenOf("ana"));
+  const own = await phone.open();
+  await own.set("n", 1);
+  await own.sync();
+  phone.token = null;
+  await eventually(() => assert.rejects(own.get("n"), { kind: "user_changed" }));
+  assert.deepEqual(await own.signOut(), { kept: false });
+  phone.goOffline();
+  phone.token = tokenOf("ana");
+  await assert.rejects(phone.open(), { kind: "unavailable" });
+});
+
+test("a start without the template keeps its users", async (t) => {
+  const office = await startOffice(t);
+  const own = await (await office.device(tokenOf("ana"))).open();
+  await office.kill();
+  office.dropOption("--store", "tech-*");
+  await office.start();
+  await own.set("n", 1);
+  await own.sync();
+  await assert.rejects((await office.device(tokenOf("ben"))).open(), { kind: "no_store" });
+});
+
 test("narrower rights and a restart reach a connected replica", async (t) => {
   const office = await startOffice(t);
   const phone = await office.device(tokenOf("ana"));
@@ -217,6 +272,7 @@ test("a move creates its target, and a live query drops a removed store", async 
   assert.deepEqual(await stores(), ["tech-ana"]);
   await office.dispatcher.store("tech-ana").move("orders.o1", { store: "tech-ben" });
   assert.deepEqual(await stores(), ["tech-ben"]);
+  await assert.rejects(office.dispatcher.store("tech-nobody").move("orders.o1", { store: "tech-ben" }), { kind: "no_store" });
   await office.run("store", "rm", "tech-ben");
   assert.deepEqual(await stores(), []);
   await results.return();

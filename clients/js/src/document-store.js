@@ -330,6 +330,7 @@ export class DocumentStore {
    * @returns {Promise<Written & { label: string, path: string }>}
    */
   async move(item, given = {}) {
+    if (typeof given !== "object") throw new TypeError("the second argument of `move` must be options, such as `{ store }` or `{ to }`");
     const { to, store, at, before, after, ...options } = given;
     // With an undefined store, the call would move an item to the end of its list.
     if ("store" in given && typeof store !== "string") throw new TypeError("`store` must be the name of a store");

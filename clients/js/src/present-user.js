@@ -162,11 +162,16 @@ const isOpaque = (name) => Boolean(name) && !name?.includes("\n");
 
 /** The issuer and the subject of a JWT. An opaque token is its own name, and "" stands for no token. */
 function nameOf(token = "") {
+  const { iss, sub } = claimsOf(token);
+  return sub === undefined ? token : `${iss}\n${sub}`;
+}
+
+/** @type {(token: string) => Record<string, unknown>} The claims of a JWT, unverified. Any other token has none. */
+export function claimsOf(token) {
   try {
     const payload = atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"));
-    const { iss, sub } = parseJson(new TextDecoder().decode(Uint8Array.from(payload, (byte) => byte.charCodeAt(0))));
-    return sub === undefined ? token : `${iss}\n${sub}`;
+    return Object(parseJson(new TextDecoder().decode(Uint8Array.from(payload, (byte) => byte.charCodeAt(0)))));
   } catch {
-    return token;
+    return {};
   }
 }
