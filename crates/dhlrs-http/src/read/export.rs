@@ -8,7 +8,8 @@ use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_files::QueryTable;
 use dhlrs_json::document::content_json;
-use dhlrs_node::{HitStream, IntoSelection};
+use dhlrs_node::{HitStream, IntoSelection, StoreHandle};
+use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, View};
 
 use crate::read::{missing, search};
@@ -39,7 +40,10 @@ pub(crate) async fn export(
     let top = store.get(path).view(View::Stored).await?;
     let top = top.ok_or_else(|| missing(target))?.row;
     let is_list = match &top.value {
-        None => Shape::of(&top.attributes) == Some(Shape::List),
+        None => match Shape::of(&top.attributes) {
+            Some(shape) => shape == Shape::List,
+            None => is_numbered(&store, path).await?,
+        },
         Some(value) if value.as_list().is_some() => true,
         Some(_) => {
             let message = format!("{path} is one value, but only a bag or a list can be exported");
@@ -60,6 +64,19 @@ pub(crate) async fn export(
         header::CONTENT_DISPOSITION,
         "attachment".to_owned(),
     ))
+}
+
+/// Whether the labels of a bag count up from 0. Earlier releases did not mark their lists.
+async fn is_numbered(store: &StoreHandle, path: &Path<'static>) -> Result<bool, Failure> {
+    let mut rows = store.read(path).depth(1).view(View::Stored).await?;
+    let mut count = 0_u64;
+    while let Some(row) = rows.next().await? {
+        if row.depth > 0 && row.name != count.to_string() {
+            return Ok(false);
+        }
+        count += u64::from(row.depth);
+    }
+    Ok(count > 0)
 }
 
 async fn table(mut hits: HitStream, is_list: bool, mut out: Spool) -> Result<Spool, Failure> {

@@ -147,7 +147,7 @@ pub(crate) async fn token(
     ))
 }
 
-/// Looks up the node names of `keys` at the store's node, and the remaining ones at neighbours, which may have relayed
+/// Looks up the node names of `keys` at the store's node, and the remaining ones at its connected replicas, which may have relayed
 /// their events. A key that none of them knows stays without a name.
 async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     let mut names = Names::default();
@@ -161,7 +161,9 @@ async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     if keys.is_empty() {
         return names;
     }
-    let neighbours = api.node.links().into_keys().take(ASKED_NEIGHBOURS_MAX);
+    let feeds = api.node.handle(&target.store).feeds().await;
+    let peers = feeds.into_iter().flat_map(|feeds| feeds.peers);
+    let neighbours = peers.map(|peer| peer.node).take(ASKED_NEIGHBOURS_MAX);
     let patience = Duration::from_millis(NAMES_MS_MAX);
     let asked = neighbours.map(|node| timeout(patience, api.node.names_at(node, keys.clone())));
     let answers = join_all(asked).await.into_iter().flatten().flatten();

@@ -18,6 +18,8 @@ use crate::write::Writer;
 use crate::write::attachments::Received;
 
 const IMPORT_BYTES_MAX: u64 = 32 << 20;
+/// A dry run compares in memory, which takes up to 300 times the size of a table.
+const DRY_RUN_BYTES_MAX: u64 = 256 << 10;
 
 pub(crate) async fn import(
     api: &Api,
@@ -38,10 +40,11 @@ pub(crate) async fn import(
     if let Some(reason) = parameters.text("reason") {
         import = import.reason(reason);
     }
+    let mut bytes_max = IMPORT_BYTES_MAX;
     if parameters.flag("dry_run")? {
-        import = import.dry_run();
+        (import, bytes_max) = (import.dry_run(), DRY_RUN_BYTES_MAX);
     }
-    let received = Received::of(api, writer.request, body, IMPORT_BYTES_MAX).await?;
+    let received = Received::of(api, writer.request, body, bytes_max).await?;
     let bytes = usize::try_from(received.file.metadata().await?.len()).unwrap_or(usize::MAX);
     let _turn = api.imports.acquire().await;
     let _memory = api.large_bodies.turn(&api.node, bytes).await;

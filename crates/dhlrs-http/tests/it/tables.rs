@@ -62,6 +62,13 @@ async fn an_export_is_filtered_and_sorted_and_can_be_imported() {
     assert_eq!(world.ok(&export, "").await, "age\n2\n1");
     let list = world.json(&format!("{PEOPLE}?export=json")).await;
     assert_eq!(list, json!([{"age": 1}, {"age": 2}]));
+
+    for (last, expected) in [("1", json!([5, 6])), ("x", json!({"0": 5, "x": 6}))] {
+        let unmarked = json!({ "$bag": [["0", 5, {}], [last, 6, {}]] }).to_string();
+        let url = format!("/v2/stores/main/unmarked{last}");
+        world.ok(&format!("PUT {url}?typed"), &unmarked).await;
+        assert_eq!(world.json(&format!("{url}?export=json")).await, expected);
+    }
 }
 
 #[tokio::test]
