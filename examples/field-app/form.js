@@ -139,9 +139,15 @@ async function choosePhoto(file) {
 async function restore(user) {
   const kept = await claimKept(user);
   if (!kept) return;
-  subject = kept.subject;
+  subject = kept.subject ?? (kept.edited ? await completed(kept.edited) : subject);
   fill(kept.answers);
   photo = typeof kept.photoName === "string" ? await keptPhoto(kept.photoName) : kept.photoName;
+}
+
+/** @type {(edited: Subject) => Promise<Subject>} In a form of version 0.1, the base has only the answers. */
+async function completed({ path, before, base }) {
+  const others = Object.entries(Object(await field.get(path))).filter(([name]) => !FIELDS.includes(name));
+  return { path, before, base: { ...Object.fromEntries(others), ...base } };
 }
 
 function noteChange() {

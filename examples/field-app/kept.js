@@ -17,6 +17,7 @@ export async function claimKept(user) {
   do key = earlier.shift() ?? prefix + crypto.randomUUID();
   while (!(await tryLock(key)));
   sessionStorage.setItem(NAME, key);
+  if (NAME in localStorage && !(key in localStorage) && (await tryLock(NAME))) await takeUnowned();
   return parseDocument(localStorage.getItem(key) ?? "null");
 }
 
@@ -37,6 +38,16 @@ export async function keepPhoto(file) {
 export async function keptPhoto(name) {
   const content = await (await caches.match(key, { cacheName: NAME }))?.blob();
   return content && new File([await content.arrayBuffer()], name, { type: content.type });
+}
+
+/** Version 0.1 kept one form for the whole browser. */
+async function takeUnowned() {
+  const cache = await caches.open(NAME);
+  const photo = await cache.match(NAME);
+  if (photo) await cache.put(key, photo);
+  localStorage.setItem(key, localStorage[NAME]);
+  localStorage.removeItem(NAME);
+  await cache.delete(NAME);
 }
 
 /** @type {(name: string) => Promise<boolean>} The page holds the lock until it ends. */

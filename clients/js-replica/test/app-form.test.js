@@ -201,3 +201,20 @@ test("the next user of a phone neither sees nor sends an unfinished form", async
   await shows(page, "#team", /ben/);
   for (const own of [page, next]) assert.deepEqual([await answersOf(own), await own.getByLabel("Chosen photo").count()], [["", "", ""], 0]);
 });
+
+test("an unfinished form of 0.1.3 is continued, with its photo", async (t) => {
+  const { base, phone, page, path } = await withSpring(t);
+  const { team, time, water } = await base.field.get(path);
+  const before = { place: "Spring", water, people: "7", notes: "" };
+  const kept = { answers: { ...before, notes: "Dry." }, edited: { path, before, base: { place: "Spring", water, people: 7 } }, photoName: "old.png" };
+  await page.evaluate(async (kept) => {
+    localStorage.setItem("field-form", JSON.stringify(kept));
+    await (await caches.open("field-form")).put("field-form", new Response("old photo"));
+  }, kept);
+  await page.reload();
+  await shows(page, "#chosen", /old\.png/);
+  await save(page);
+  await base.meets(await phone.tab());
+  assert.partialDeepStrictEqual(await base.field.get(path), { place: "Spring", notes: "Dry.", team, time });
+  assert.equal(await (await base.field.fetch(`${path}.photo`)).text(), "old photo");
+});
