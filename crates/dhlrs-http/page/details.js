@@ -24,7 +24,7 @@ const SELECT_PAUSE_MS = 30;
  * @property {Row} [node]
  * @property {Row[]} [rows] The first children.
  * @property {import("./form.js").Field[]} [fields]
- * @property {Row} [parent] `undefined`: the token may not rename the bag node.
+ * @property {{ node: Row, rows: Row[] }} [parent] `undefined`: the token may not rename the bag node.
  * @property {HistoryRow[]} [history]
  * @property {HistoryRow[]} [siblings]
  * @property {Record<string, any>[]} [reasons]
@@ -147,7 +147,7 @@ export class Details {
     };
     const [page, above, history, siblings, reasons] = await Promise.all([
       store.children(path, { limit: PAGE_ROWS_MAX, signal }).then(async (page) => ({ ...page, fields: await readFields(this.#scope, page, signal) })).catch(keepError),
-      path !== "" && mayWrite(parentOf(path)) ? store.children(parentOf(path), { limit: 0, signal }).catch(() => undefined) : undefined,
+      path !== "" && mayWrite(parentOf(path)) ? store.children(parentOf(path), { limit: 1, signal }).catch(() => undefined) : undefined,
       isReplicated ? store.history(path, { limit: HISTORY_EVENTS_MAX, signal }).catch(keepError) : undefined,
       isReplicated && path !== "" ? store.history(path, { siblings: true, limit: SIBLINGS_MAX, signal }).catch(keepError) : undefined,
       hasRules && root === "" && path.includes(".") ? store.why(path, { signal }).catch(keepError) : undefined,
@@ -155,7 +155,7 @@ export class Details {
     if (signal.aborted || count < this.#shownCount) return;
     this.#shownCount = count;
     if (isTransient(reading.error)) this.#refresh();
-    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, ...page, parent: above?.node, history, siblings, reasons };
+    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, ...page, parent: above, history, siblings, reasons };
     this.render();
   }
 
@@ -215,8 +215,9 @@ export class Details {
 /** @type {(title: string, children: import("./dom.js").Child[], button?: import("./dom.js").Child) => Element} */
 const part = (title, children, button) => h("section", { "data-key": title }, h("h3", {}, title, button), children);
 
-/** @type {(path: string, parent: Row) => boolean} A list of an earlier release has no mark, and its labels count from 0. */
-const isItem = (path, { attrs, children }) => ("_json" in attrs ? attrs._json === "list" : Number(labelsOf(path).at(-1)) < children);
+/** @type {(path: string, parent: { node: Row, rows: Row[] }) => boolean} A list of an earlier release has no mark, and its labels count from 0. */
+const isItem = (path, { node: { attrs, children }, rows }) =>
+  "_json" in attrs ? attrs._json === "list" : rows[0]?.label === "0" && Number(labelsOf(path).at(-1)) < children;
 
 /** @type {(node: Row, hasItems: boolean) => Element} */
 function summary({ type, value, children, changed, resolver }, hasItems) {

@@ -193,6 +193,7 @@ export class Editor {
     const { store, root } = this.#scope;
     const { kind, path, seen, isList, settles } = draft.task;
     const [name, reason] = [String(draft.entries.name), String(draft.entries.reason) || undefined];
+    if (kind === "rename" && this.#scope.draftsOf("record").get(path)) throw new Error("Save or discard the changed fields first.");
     if (kind === "rename") return canonical(await this.#postOnce(draft, { rename: name, reason }));
     const value = kind === "remove" ? undefined : await this.#valueOf(draft);
     if (kind === "child" && name === "") {
@@ -230,6 +231,7 @@ export class Editor {
     const [{ store }, type] = [this.#scope, String(entries.type)];
     if (type !== "record") return valueToSave(store, type, entries[type === "file" ? "file" : "value"], oldValueOf(task));
     const filled = (task.template ?? []).filter(({ label }) => entries[`field ${label}`]);
+    if (filled.length === 0) throw new Error("Fill in at least one field.");
     const members = filled.map((row) => valueToSave(store, typeOfRow(row), entries[`field ${row.label}`]).catch((cause) => {
       throw new Error(`${row.label}: ${messageOf(cause)}`, { cause });
     }));
@@ -257,7 +259,9 @@ export class Editor {
     note.hidden = message.length === 0;
     note.className = conflict ? "note warn" : "note bad";
     render(note, message);
-    byId("editor-force").hidden = !conflict || (this.#draft?.task.kind === "remove" && partOf(conflict) === undefined);
+    const kind = this.#draft?.task.kind;
+    // A mistyped label must not replace a whole record.
+    byId("editor-force").hidden = !conflict || (kind === "remove" && partOf(conflict) === undefined) || (kind === "child" && partOf(conflict) === "bag");
     // A second Enter must not overwrite the other writer's value.
     if (conflict && document.activeElement === byId("editor-save")) byId("editor-cancel").focus();
     byId("editor-save").hidden = conflict !== undefined;

@@ -1,7 +1,7 @@
 // The selected bag as a form. Save writes the changed fields in one transaction.
 
 import { Tiles, fileOf } from "./attachment.js";
-import { labelsOf, pathOf } from "./client/index.js";
+import { labelsOf } from "./client/index.js";
 import { byId, h, onAction, render } from "./dom.js";
 import { contentOf, contentOfValue, control, controlsOf, enter, entered, entryOf, submitOnEnter, ttlToKeep, typeOfRow, valueToSave } from "./fields.js";
 import { isFile, isKind, labelled, messageOf, previewOfRow, withShortIds } from "./format.js";
@@ -17,6 +17,7 @@ import { linkTo, presentRow } from "./places.js";
  * @property {Field} seen The field as it was when the edit began.
  * @property {import("./fields.js").Entry} entry
  * @property {Row | null} [theirs] Another writer's value, which the form has shown. `null`: that writer has removed the field.
+ * @property {number} [expiresAtMs] The end of the field's TTL, which a Save must set again after its write.
  */
 
 /** The bags within a record whose fields the form shows. Further ones are links. */
@@ -111,11 +112,14 @@ export class RecordForm {
   async #save(readAgain) {
     const [path, edits] = [this.#path, this.#edits()];
     if (this.#element.inert || edits.size === 0) return;
+    const focused = document.activeElement;
     this.#element.inert = true;
     const failure = await this.#write(path, [...edits.values()]).catch((error) => error);
     await readAgain();
     if (!failure) this.#drafts.set(path, undefined);
     this.#element.inert = false;
+    // A second Enter must not overwrite another writer's value.
+    if (!failure && focused instanceof HTMLTextAreaElement && document.activeElement === document.body) focused.focus();
     const message = isKind(failure, "precondition_failed") ? "Another writer has just changed the record. Nothing was written." : failure && messageOf(failure);
     if (path === this.#path) this.#note = message ?? "";
     this.#render();
@@ -137,14 +141,14 @@ export class RecordForm {
       // An earlier Save has arrived, though its answer was lost.
       if (contentOf(now) === contentOfValue(value)) continue;
       if (contentOf(now) !== contentOf(theirs === undefined ? seen : (theirs ?? undefined))) [edit.theirs, hasConflict] = [now ?? null, true];
+      const ttlMs = await ttlToKeep(this.#scope, seen.path);
+      edit.expiresAtMs = ttlMs ? Date.now() + ttlMs : undefined;
       steps.push({ op: "set", path: labelsOf(seen.path), value, if: now?.revision ?? "missing" });
     }
     if (hasConflict) throw new Error("Conflict: nothing was written. Compare the marked fields.");
-    if (steps.length === 0) return;
-    const ttls = await Promise.all(steps.map((step) => ttlToKeep(this.#scope, pathOf(step.path))));
-    await store.transaction(path === "" ? steps : [{ op: "check", path: labelsOf(path), if: "present" }, ...steps]);
+    if (steps.length > 0) await store.transaction(path === "" ? steps : [{ op: "check", path: labelsOf(path), if: "present" }, ...steps]);
     // A step takes no TTL.
-    await Promise.all(ttls.map((ttlMs, at) => ttlMs && store.expire(steps[at].path, ttlMs)));
+    await Promise.all(edits.map(({ seen, expiresAtMs }) => expiresAtMs && store.expire(labelsOf(seen.path), Math.max(1, expiresAtMs - Date.now()))));
   }
 
   #render() {

@@ -1,7 +1,7 @@
 // The dialog that imports a file. The node reads the file, and first counts the changes.
 
 import { byId, field, h, render } from "./dom.js";
-import { counted, messageOf, numberOf } from "./format.js";
+import { counted, isKind, messageOf, numberOf } from "./format.js";
 
 /** @type {Record<string, string>} */
 const CHANGES = { insert: "added", value: "changed", attrs: "with other attributes", move: "moved", remove: "removed" };
@@ -11,6 +11,8 @@ export class Importer {
   #path = "";
   /** Whether the dialog shows the changes of its present file and key. */
   #isPreviewed = false;
+  /** The changes that it shows, as JSON. `undefined`: the file is too large for a preview. */
+  #plan = /** @type {string | undefined} */ (undefined);
   #scope;
 
   /** @param {import("./session.js").Scope} scope */
@@ -25,6 +27,7 @@ export class Importer {
   open(path) {
     // The dialog of a running import keeps its path.
     if (!this.#dialog.ariaBusy) {
+      if (path !== this.#path) field("importer-key").value = "";
       this.#path = path;
       render(byId("importer-title"), `Import a file into ${path || this.#scope.name}`);
       this.#show([]);
@@ -33,13 +36,20 @@ export class Importer {
   }
 
   async #send() {
-    const [file, key, isDry] = [field("importer-file").files?.[0], field("importer-key").value || undefined, !this.#isPreviewed];
+    const [file, key] = [field("importer-file").files?.[0], field("importer-key").value || undefined];
     if (!file) return;
     this.#setBusy(true);
-    const result = await this.#scope.requests.import(this.#path, file, { key, dry_run: isDry }).catch((/** @type {Error} */ error) => error);
+    const send = (/** @type {boolean} */ dry_run) => this.#scope.requests.import(this.#path, file, { key, dry_run }).catch((/** @type {Error} */ error) => error);
+    // The store may have changed since the preview.
+    const preview = this.#isPreviewed && this.#plan === undefined ? undefined : await send(true);
+    const plan = preview instanceof Error ? undefined : JSON.stringify(preview?.planned);
+    const isDry = !this.#isPreviewed || plan !== this.#plan;
+    const result = isDry && preview ? preview : await send(false);
+    this.#plan = plan;
     if (this.#scope.signal.aborted) return;
     this.#setBusy(false);
     if (!this.#dialog.open && !isDry) this.#dialog.showModal();
+    if (isDry && isKind(result, "too_large")) return this.#show([note("The file is too large for a preview. Nothing is written yet.", "warn")], true);
     if (result instanceof Error) return this.#show([note(messageOf(result), "bad")]);
     const { nodes, planned = {}, skipped, first_skipped: reasons, remarks } = result;
     const changes = Object.entries(planned).map(([kind, count]) => `${counted(count, "value")} ${CHANGES[kind] ?? kind}`).join(", ");

@@ -42,6 +42,12 @@ addEventListener("beforeunload", (event) => drafts.places.length > 0 && event.pr
 addEventListener("hashchange", show);
 addEventListener("resize", show);
 addEventListener("submit", (event) => event.preventDefault());
+// The second click of a double click would answer a warning, or settle the next conflict, before the user has read it.
+addEventListener("click", (event) => {
+  if (event.detail < 2 || !(event.target instanceof Element) || !event.target.closest(":is(form, article) button, [data-action=save]")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
 addEventListener("keydown", (event) => {
   if (event.key !== "/" || (event.target instanceof Element && event.target.matches("input, textarea, select"))) return;
   event.preventDefault();

@@ -35,7 +35,8 @@ export async function downloads(page, name, content) {
   const folder = page.context().browser().downloadsPath;
   const before = readdirSync(folder);
   await button(page, name).click();
-  const added = () => readdirSync(folder).filter((file) => !before.includes(file));
+  // An unfinished file gets another name, so the next call would count it as new.
+  const added = () => readdirSync(folder).filter((file) => !before.includes(file) && !/\.(crdownload|part)$/.test(file));
   await eventually(() => assert.deepEqual(added().map((file) => readFileSync(join(folder, file), "utf8")), [content]));
 }
 

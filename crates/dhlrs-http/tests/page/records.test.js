@@ -128,11 +128,17 @@ test("a file is imported after a preview, and the table is exported", async (t) 
   await choose(node, labelled(page, "File to import"), "bad.json", "{");
   await button(dialog, "Preview").click();
   await shows(page, "#importer .bad", /bad\.json/);
+  await choose(node, labelled(page, "File to import"), "large.csv", `id\n${"p\n".repeat(150_000)}`);
+  await button(dialog, "Preview").click();
+  await shows(page, "#importer", /too large for a preview.*Import/s);
   await choose(node, labelled(page, "File to import"), "parts.csv", "id;count\np1;5\np2;7\n");
   await dialog.getByLabel("Key").fill("id");
   await button(dialog, "Preview").click();
   await shows(page, "#importer-notes", /2 values added, 1 value changed/);
   assert.deepEqual(await store.get("parts"), { p1: { id: "p1", count: 1 } });
+  await store.set("parts.p1.count", 5);
+  await button(dialog, "Import").click();
+  await shows(page, "#importer-notes", /Planned: 2 values added\./);
   await button(dialog, "Import").click();
   await shows(page, "#importer-notes", /Imported/);
   assert.deepEqual(await store.get("parts"), { p1: { id: "p1", count: 5 }, p2: { id: "p2", count: 7 } });

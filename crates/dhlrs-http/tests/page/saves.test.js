@@ -172,3 +172,28 @@ test("a draft comes back with a new token of its user, and never with that of an
   assert.doesNotMatch(await allOf(page), /secret|unsaved</);
   assert.equal(await store.get("card.title"), "a");
 });
+
+test("neither a double click, a taken label nor a rename loses data", async (t) => {
+  const { node, store } = await started(t);
+  await store.set("people", { 1: { name: "Anna", age: 3 }, 2: { name: "Ben", age: 4 } });
+  const page = await open(t, node.url, "store=main&path=people.1&view=details");
+  await labelled(page, "name").fill("Mine");
+  await store.set("people.1.name", "Theirs");
+  await button(page, "Save").click();
+  await button(page, "Replace with mine").dispatchEvent("click", { detail: 2 });
+  await button(page, "Rename").click();
+  await labelled(page, "Label").fill("anna");
+  await button(page.locator("#editor"), "Save").click();
+  await shows(page, "#editor-note", /Save or discard/);
+  await button(page, "Cancel").click();
+  await button(page, "Discard").click();
+
+  await page.goto(`${node.url}/#store=main&path=people&view=records`);
+  await button(page, "New record").click();
+  await labelled(page, "Label").fill("2");
+  await page.locator("#editor-fields").getByLabel("name").fill("Cy");
+  await button(page.locator("#editor"), "Save").click();
+  await shows(page, "#editor-note", /exists already/);
+  assert.ok(await page.locator("#editor-force").isHidden());
+  assert.deepEqual(await store.get("people"), { 1: { name: "Theirs", age: 3 }, 2: { name: "Ben", age: 4 } });
+});
