@@ -250,16 +250,15 @@ async fn a_backup_has_a_moving_record_once() {
     for (turn, source) in (0..repetitions(6, 100)).zip(sources.iter().cycle()) {
         let copy = format!("copy{turn}");
         world.dhlrs(&[&["backup"], *source, &[&copy]].concat()).ok();
+        let saved_move = std::fs::read(world.path(&copy).join("move")).unwrap();
+        assert_eq!(saved_move, b"null");
+        let restored = world.serve(&["--data", &copy]);
         let holders = ["tech-a", "tech-b"].into_iter().filter(|store| {
             let order = format!("//{store}/{ORDER}");
-            let found = world.dhlrs(&["get", "--data", &copy, &order, "--default", "none"]);
+            let found = restored.dhlrs(&world, &["get", &order, "--default", "none"]);
             !found.ok().contains("none")
         });
         assert_eq!(holders.count(), 1, "{copy}");
-        assert_eq!(
-            std::fs::read(world.path(&copy).join("move")).unwrap(),
-            b"null"
-        );
     }
     assert!(!moving.is_finished());
     moving.abort();
