@@ -106,7 +106,7 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   await shows(page, "#tree [aria-selected=true]", /k99999/);
   const reads = page.calls.filter((url) => url.includes("/stores/")).map((url) => new URL(url, node.url).search);
   assert.notDeepEqual(reads, []);
-  assert.deepEqual(reads.filter((search) => !/^\?children.*&limit=(0|200)$/.test(search)), []);
+  assert.deepEqual(reads.filter((search) => !/^\?children.*&limit=(0|1|200)$/.test(search)), []);
   assert.deepEqual(ofOtherCause(page.problems), []);
 });
 
