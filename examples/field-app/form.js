@@ -43,8 +43,7 @@ export async function setUpForm(replica, user, team) {
   find("#save").onclick = (/** @type {MouseEvent} */ event) => event.detail < 2;
   form.onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    // Another tab may have joined as another user.
-    void whileLocked(async () => ((await field.status()).name === user ? save(team) : location.reload()));
+    void whileLocked(() => save(team));
   };
 }
 

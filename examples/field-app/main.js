@@ -46,16 +46,19 @@ async function run() {
   setUpActions(field);
   find("#more").onclick = () => {
     limit += PAGE_RECORDS;
-    void attempt(() => show(field, user, team));
+    void attempt(() => show(field, team));
   };
   find("main").hidden = false;
   setInterval(() => document.body.dataset.link === "up" && retryThumbnails(), PHOTO_RETRY_MS);
-  for await (const failure of field.live(() => show(field, user, team).catch((error) => error))) if (failure) showError(failure);
+  for await (const failure of field.live(() => show(field, team).catch((error) => error))) {
+    // Another tab has deleted the replica, and the next user must not see this page.
+    if (failure?.kind === "not_joined") location.reload();
+    else if (failure) showError(failure);
+  }
 }
 
-/** @type {(field: Replica, user: string, team: string) => Promise<void>} */
-async function show(field, user, team) {
-  if ((await field.status()).name !== user) return location.reload();
+/** @type {(field: Replica, team: string) => Promise<void>} */
+async function show(field, team) {
   await introduce(field, team).catch(showError);
   const [status, unsent, disputed] = await Promise.all([field.status(), field.unsentRecords(RECORDS), showConflicts(field)]);
   await Promise.all([showStatus(field, status, unsent), showRecords(field, unsent, disputed, limit)]);

@@ -194,10 +194,14 @@ test("the next user of a phone neither sees nor sends an unfinished form", async
   const page = await app(phone);
   await enter(page, { place: "Secret", people: 1, photo: randomBytes(1_000) });
   await base.meets(page);
+  const reloaded = page.waitForEvent("load");
   await call(await phone.tab(), "destroy");
+  await reloaded;
+  await shows(page, "#status", /Not joined/);
   phone.name = "ben";
   await phone.invite();
   const next = await app(phone);
+  await page.reload();
   await shows(page, "#team", /ben/);
   for (const own of [page, next]) assert.deepEqual([await answersOf(own), await own.getByLabel("Chosen photo").count()], [["", "", ""], 0]);
 });
