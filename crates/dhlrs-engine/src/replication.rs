@@ -225,7 +225,7 @@ impl Replication {
         let has_forked = router
             .stores
             .get(&store)
-            .is_some_and(|own| own.is_on_other_branch(id))
+            .is_some_and(|own| own.replica().is_on_other_branch(id))
             && link.forked_stores.insert(store.clone());
         if has_forked {
             router.warn(format!(

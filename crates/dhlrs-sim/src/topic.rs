@@ -154,7 +154,7 @@ impl Cluster {
         let store = self.engine(node)?.store(store)?;
         let replica = store
             .is_open()
-            .then(|| store.topic_replica(self.time_of(node)))??;
+            .then(|| store.replica().topic_replica(self.time_of(node)))??;
         Some(Visit {
             life: self.life(node)?,
             meeting: Meeting::new(replica, self.key(node)?, node.0 as u64 * 997),
@@ -218,7 +218,8 @@ impl Cluster {
                 if_compacting,
             } => {
                 let store = self.engine(node)?.store(&store)?;
-                let found = (store.compacts() || !if_compacting).then(|| store.checkpoint_of(mark));
+                let found = (store.replica().compacts() || !if_compacting)
+                    .then(|| store.replica().checkpoint_of(mark));
                 let records = found.flatten();
                 let records = records.and_then(|(mark, bytes)| checkpoint_records(&mark, bytes));
                 let is_there = records.is_some();
@@ -227,7 +228,7 @@ impl Cluster {
                 return Some(MeetingInput::Checkpoint(is_there));
             }
             MeetingOutput::Trim(before) => {
-                let compacts = self.engine(node)?.store(&store)?.compacts();
+                let compacts = self.engine(node)?.store(&store)?.replica().compacts();
                 if compacts {
                     self.topic.records = self.topic.records.split_off(&before);
                 }

@@ -2,65 +2,55 @@
 //!
 //! Each kind has a module for its specific logic. [`Kind`] dispatches each call to the right module.
 
-mod answer_trees;
 pub mod cluster_layout;
-mod difference;
+mod dispatch;
 pub(crate) mod growth;
-pub(crate) mod image;
-pub(crate) mod mirror;
 pub(crate) mod native;
-pub(crate) mod owned;
-pub(crate) mod past;
-pub(crate) mod replicated;
-pub(crate) mod ruled;
-mod setup;
+pub(crate) mod restore;
 pub(crate) mod strong;
 
 use std::fmt;
 
-use dhlrs_bag::Changes;
-use dhlrs_clock::Time;
-use dhlrs_feed::Run;
-use dhlrs_policy::Policies;
-use dhlrs_rules::Outcome;
-use dhlrs_trigger::Lost;
-use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_store_core::config::{Authority, Config};
+use dhlrs_store_core::durable::freshness::Standing;
+use dhlrs_store_core::error::{StoreError, StoreErrorKind};
+use dhlrs_store_core::kinds::neighbours::Neighbours;
+use dhlrs_store_core::port::strong::Role;
+use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::request::RequestId;
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::write::commit::Committer;
+use dhlrs_store_outlets::{Mirror, Mirroring};
 
-use crate::config::{Authority, Config, Replication};
-use crate::durable::freshness::Standing;
-use crate::durable::image::KindImage;
-use crate::durable::mark_checkpoint::NextMark;
-use crate::durable::record::Record;
-use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::mirror::Mirror;
 use crate::kinds::native::Native;
-use crate::kinds::replicated::neighbours::Neighbours;
-use crate::kinds::replicated::replica::Replica;
-use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::kinds::ruled::{RuleContext, Ruled};
-pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
-
-use crate::port::{Gossip, Output, Outputs, Source};
-use crate::request::{Caller, ErrandId, KindRequest, RequestId};
 use crate::serving::Serving;
-use crate::state::State;
-use crate::state::head::Head;
-use crate::write::apply::Decided;
-use crate::write::checking::order_checked;
-use crate::write::commit::{Committer, Replay};
-use crate::write::order::Ordered;
-use crate::write::size_limit::Room;
+
+#[cfg(feature = "replicated")]
+use dhlrs_store_replica::{Replica, ReplicaContext, ReplicaView, Replicated};
+#[cfg(feature = "rules")]
+use dhlrs_store_rules::{RuleContext, RuleSetup, Ruled};
 
 /// The kind of a store, with the state that only this kind has. The log determines the kind.
 #[derive(Debug, Default)]
 pub(crate) enum Kind {
     #[default]
     Owned,
+    #[cfg(feature = "replicated")]
     Replicated(Box<Replicated>),
+    #[cfg(feature = "rules")]
     Ruled(Native<Ruled>),
     Strong(Native<Strong>),
     Mirror(Native<Mirror>),
+}
+
+/// The settings of the kinds that the process supplies. They do not depend on the log.
+#[derive(Debug, Default)]
+pub(crate) struct Setup {
+    #[cfg(feature = "rules")]
+    pub(crate) rules: RuleSetup,
+    /// `None`: the process configures no source.
+    pub(crate) mirroring: Option<Mirroring>,
 }
 
 /// Identifies a kind of store. The public [`Authority`] and the kind's name in messages are derived from this value.
@@ -75,8 +65,9 @@ pub(crate) enum KindName {
 
 impl KindName {
     /// Returns the kind that was requested when opening the store. `None`: any kind is accepted.
-    fn asked(config: &Config, setup: &Setup) -> Option<Self> {
-        if setup.ruling.is_some() {
+    pub(crate) fn asked(config: &Config, setup: &Setup) -> Option<Self> {
+        #[cfg(feature = "rules")]
+        if setup.rules.ruling.is_some() {
             return Some(Self::Ruled);
         }
         if setup.mirroring.is_some() {
@@ -86,6 +77,23 @@ impl KindName {
             Authority::Owned => Self::Owned,
             Authority::Replicated => Self::Replicated,
         })
+    }
+
+    /// Whether this build has the kind.
+    pub(crate) const fn is_built(self) -> bool {
+        match self {
+            Self::Replicated => cfg!(feature = "replicated"),
+            Self::Ruled => cfg!(feature = "rules"),
+            Self::Owned | Self::Strong | Self::Mirror => true,
+        }
+    }
+
+    /// Returns the error for a kind that this build lacks. The kind and its feature have the same name.
+    pub(crate) fn lacks_feature(self) -> StoreError {
+        let what = format!(
+            "a store of the kind `{self}` needs the feature `{self}` of dhlrs, and this program was built without it"
+        );
+        StoreError::new(StoreErrorKind::Feature, what)
     }
 
     pub(crate) const fn authority(self) -> Authority {
@@ -114,11 +122,11 @@ impl fmt::Display for KindName {
 pub(crate) struct Context<'a> {
     pub(crate) state: &'a mut State,
     pub(crate) serving: &'a mut Serving,
-    pub(crate) neighbours: &'a Neighbours,
     pub(crate) setup: &'a Setup,
 }
 
 impl Context<'_> {
+    #[cfg(feature = "replicated")]
     pub(crate) fn replica(&mut self) -> ReplicaContext<'_> {
         let serving = &mut *self.serving;
         ReplicaContext {
@@ -130,16 +138,17 @@ impl Context<'_> {
             },
             reads: &mut serving.reads,
             readers: &mut serving.readers,
-            neighbours: self.neighbours,
+            neighbours: &serving.neighbours,
         }
     }
 
-    fn rules(&mut self) -> RuleContext<'_> {
+    #[cfg(feature = "rules")]
+    pub(crate) fn rules(&mut self) -> RuleContext<'_> {
         RuleContext {
             state: self.state,
             reads: &mut self.serving.reads,
             readers: &self.serving.readers,
-            setup: self.setup,
+            setup: &self.setup.rules,
         }
     }
 }
@@ -148,83 +157,95 @@ impl Kind {
     pub(crate) const fn name(&self) -> KindName {
         match self {
             Self::Owned => KindName::Owned,
+            #[cfg(feature = "replicated")]
             Self::Replicated(_) => KindName::Replicated,
+            #[cfg(feature = "rules")]
             Self::Ruled(_) => KindName::Ruled,
             Self::Strong(_) => KindName::Strong,
             Self::Mirror(_) => KindName::Mirror,
         }
     }
 
-    /// Initialises a new log with the configured kind.
-    pub(crate) fn create(&mut self, state: &mut State, setup: &Setup) {
-        if state.config.authority == Some(Authority::Replicated) {
-            let root = (state.config.replication.as_ref()).and_then(|replication| replication.root);
-            let id = state.config.store_id();
-            self.log_and_replay(state, Record::Replica { id, root });
-            self.use_policies(&state.policies, &mut state.head);
-        }
-        if let Some(options) = setup.rule_options(&state.config.node) {
-            self.log_and_replay(state, Record::Rules(options));
-        }
-        if let Some(mirroring) = &setup.mirroring {
-            self.log_and_replay(state, Record::Mirror(mirroring.options()));
+    /// Whether the store has this kind, or was configured to have it and has not read its log yet.
+    pub(crate) fn is_or_becomes(&self, state: &State, setup: &Setup, kind: KindName) -> bool {
+        self.name() == kind || KindName::asked(&state.config, setup) == Some(kind)
+    }
+
+    pub(crate) const fn is_replica(&self) -> bool {
+        matches!(self.name(), KindName::Replicated)
+    }
+
+    pub(crate) const fn has_rules(&self) -> bool {
+        matches!(self.name(), KindName::Ruled)
+    }
+
+    pub(crate) fn role(&self) -> Option<&Role> {
+        self.strong().map(|strong| &strong.role)
+    }
+
+    pub(crate) fn lead(&self) -> Option<u64> {
+        match self.role()? {
+            Role::Leads(lead) if self.has_incarnation() => Some(*lead),
+            _ => None,
         }
     }
 
-    /// Passes the process's merge functions to a newly created or restored replica, and writes their results to head.
-    pub(crate) fn use_policies(&mut self, policies: &Policies, head: &mut Head) {
-        if let Self::Replicated(own) = self {
-            let reducer = &mut own.replica.reducer;
-            reducer.set_policies(policies.clone());
-            // `Replicated::opened` reports the differences.
-            reducer.show_shares(&mut head.bag, head.revision);
+    /// Whether this is a strong store that has committed its first record.
+    pub(crate) fn has_incarnation(&self) -> bool {
+        self.strong()
+            .is_some_and(|strong| strong.incarnation.is_some())
+    }
+
+    /// Whether this process validates writes. If not, the request is refused.
+    pub(crate) fn validates_writes(&self, state: &State, id: RequestId, out: &mut Outputs) -> bool {
+        let follows = matches!(self.role(), Some(Role::Follows(_)));
+        if follows {
+            let result = Err(Strong::not_leading(state));
+            out.push(Output::Answer { id, result });
+        }
+        !follows
+    }
+
+    /// Whether the published tree is complete. If not, a bag node that is missing from the tree may still exist.
+    pub(crate) fn is_complete(&self, state: &State) -> bool {
+        match self {
+            Self::Strong(_) => self.has_incarnation(),
+            #[cfg(feature = "rules")]
+            Self::Ruled(own) => own.has_begun() && state.published.standing.is_complete,
+            Self::Mirror(_) => state.published.standing.is_complete,
+            _ => true,
         }
     }
 
-    fn log_and_replay(&mut self, state: &mut State, record: Record) {
-        state.log(&record);
-        if let Err(error) = self.replay(&mut state.head, &state.config, record) {
-            state.defect = Some(error.to_string());
+    /// Whether a replica is receiving old history, or rules are reading such history.
+    pub(crate) fn is_catching_up(&self) -> bool {
+        match self {
+            #[cfg(feature = "replicated")]
+            Self::Replicated(own) => own.replica.is_catching_up(),
+            #[cfg(feature = "rules")]
+            Self::Ruled(own) => own.is_catching_up(),
+            _ => false,
         }
     }
 
-    /// Checks that a non-empty log matches the configured kind, name and root key.
-    pub(crate) fn check(&self, state: &State, setup: &Setup) -> Result<(), StoreError> {
-        if state.head.incarnation.is_none() {
-            return Ok(());
-        }
-        let (found, asked) = (self.name(), KindName::asked(&state.config, setup));
-        if let Some(asked) = asked.filter(|asked| *asked != found) {
-            let what = format!(
-                "the store is {found} and cannot be opened as {asked}: copy its tree into a new store with `dhlrs \
-                 export` and `dhlrs import`"
-            );
-            return Err(StoreError::new(StoreErrorKind::Config, what));
-        }
-        let Some(replica) = self.replica() else {
-            return Ok(());
+    #[cfg(feature = "replicated")]
+    pub(crate) fn view<'a>(
+        &'a self,
+        state: &'a State,
+        neighbours: &'a Neighbours,
+    ) -> ReplicaView<'a> {
+        let own = match self {
+            #[cfg(feature = "replicated")]
+            Self::Replicated(own) => Some(&**own),
+            _ => None,
         };
-        // Without a configured kind, the store is opened as the kind recorded in the log.
-        if asked.is_none() || replica.id == state.config.store_id() {
-            return Ok(());
-        }
-        let log = replica.feeds.set().control();
-        let what = match log.map(|log| log.root()) {
-            Some(root) => format!(
-                "the store was created with the root key {root}, or under another name: open it with root={root} and the \
-                 name that it was created with"
-            ),
-            None => {
-                "the store was created under another name, or without a root key: open it as it was created. To change \
-                 either, export the store, delete its directory in stores/, and import it"
-                    .to_owned()
-            }
-        };
-        Err(StoreError::new(StoreErrorKind::Config, what))
+        ReplicaView::new(own, state, neighbours)
     }
 
+    #[cfg(feature = "rules")]
     pub(crate) fn rules(&self) -> Option<&Ruled> {
         match self {
+            #[cfg(feature = "rules")]
             Self::Ruled(own) => Some(own),
             _ => None,
         }
@@ -240,6 +261,7 @@ impl Kind {
     /// Returns head's completeness and freshness. `None`: this kind does not track them.
     pub(crate) fn standing(&self) -> Option<Standing> {
         match self {
+            #[cfg(feature = "rules")]
             Self::Ruled(own) => Some(own.standing()),
             Self::Mirror(own) => Some(own.standing()),
             _ => None,
@@ -260,26 +282,11 @@ impl Kind {
         }
     }
 
-    /// Hands the tree of another store to the rules.
-    pub(crate) fn source(&mut self, now: Time, source: Source, is_open: bool) {
-        if let Self::Ruled(own) = self {
-            own.source(now, source);
-            if !is_open {
-                own.trim_sources();
-            }
-        }
-    }
-
-    /// Passes the outcome of a function call to the rules that requested the call.
-    pub(crate) fn called(&mut self, errand: ErrandId, outcome: Outcome) {
-        if let Self::Ruled(own) = self {
-            own.settled(errand, outcome);
-        }
-    }
-
     /// Returns the replica of a replicated store. `None`: the store is not replicated.
+    #[cfg(feature = "replicated")]
     pub(crate) fn replica(&self) -> Option<&Replica> {
         match self {
+            #[cfg(feature = "replicated")]
             Self::Replicated(own) => Some(&own.replica),
             _ => None,
         }
@@ -288,252 +295,9 @@ impl Kind {
     /// Whether a neighbour has said that it has events which this replica lacks.
     pub(crate) fn lacks_events(&self, neighbours: &Neighbours) -> bool {
         match self {
+            #[cfg(feature = "replicated")]
             Self::Replicated(own) => own.replica.lacks_events(neighbours.keys()),
             _ => false,
-        }
-    }
-
-    /// Validates an intent against head, and applies the intent to head as `revision`.
-    pub(crate) fn order(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        caller: &Caller,
-        intent: &Intent,
-        revision: u64,
-        room: Room,
-    ) -> Result<(Ordered, Decided), Refusal> {
-        match self {
-            Self::Owned => order_checked(cx.state, now, intent, |state, intent| {
-                owned::order(state, intent, revision, room)
-            }),
-            Self::Replicated(_) if Extra::ttls(&intent.extras).next().is_some() => {
-                let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: remove old records by a query, or use an owned or a strong store";
-                Err(Refusal::new(RefusalKind::Invalid, message))
-            }
-            Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(&intent.extras).next().is_some() => {
-                Err(Refusal::new(
-                    RefusalKind::Invalid,
-                    "this store is derived from other stores: set the TTL in the source store",
-                ))
-            }
-            Self::Replicated(_) if cx.state.is_read_only => {
-                Err(Refusal::read_only_copy(&cx.state.address))
-            }
-            Self::Replicated(own) => {
-                own.order(&mut cx.replica(), now, caller, intent, revision, room)
-            }
-            Self::Ruled(_) if Extra::adds(&intent.extras).next().is_some() => {
-                let message = "cannot add to a value in a rule store: apply the add in a store that the rules read";
-                Err(Refusal::new(RefusalKind::Invalid, message))
-            }
-            Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
-            Self::Strong(strong) => order_checked(cx.state, now, intent, |state, intent| {
-                strong.order(state, intent, revision, room)
-            }),
-            Self::Mirror(own) => own.order(cx.state, intent, revision, room),
-        }
-    }
-
-    /// Records the event batches that a replica has signed for an intent, once the record of the intent is logged.
-    pub(crate) fn note_signed(&mut self, cx: &mut Context<'_>, now: Time, runs: Vec<Run>) {
-        if let Self::Replicated(own) = self {
-            own.note_signed(&mut cx.replica(), now, runs);
-        }
-    }
-
-    /// Lets rules or a mirror take their next step. `None`: there is nothing to write now.
-    pub(crate) fn conclude(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        out: &mut Outputs,
-    ) -> Option<Concluded> {
-        match self {
-            Self::Ruled(own) => own.conclude(&mut cx.rules(), now, out),
-            Self::Mirror(own) => own.go_on(cx.state, now, out),
-            _ => None,
-        }
-    }
-
-    /// Prepares the open commit group to be sealed: signs local events, and applies pending feed closures if a
-    /// checkpoint is due.
-    pub(crate) fn seal(&mut self, cx: &mut Context<'_>, now: Time, with_checkpoint: bool) {
-        if let Self::Replicated(own) = self {
-            if with_checkpoint {
-                own.apply_ends(&mut cx.replica(), now);
-            }
-            own.note_first_share(&mut cx.replica(), now);
-            own.seal_due(&mut cx.replica(), now);
-        }
-    }
-
-    /// Sends this replica's signed event batches that are now on disk, and executes the rule calls whose records are on
-    /// disk.
-    pub(crate) fn durable(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        runs: Vec<Run>,
-        out: &mut Outputs,
-    ) {
-        match self {
-            Self::Owned | Self::Strong(_) | Self::Mirror(_) => {}
-            Self::Replicated(own) => own.durable(&mut cx.replica(), now, runs, out),
-            Self::Ruled(own) => own.begin_calls(cx.state, now, out),
-        }
-    }
-
-    /// Handles a message or link event from a neighbour.
-    pub(crate) fn message(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        gossip: Gossip,
-        out: &mut Outputs,
-    ) {
-        match (self, gossip) {
-            (Self::Replicated(own), gossip) => own.message(&mut cx.replica(), now, gossip, out),
-            (Self::Mirror(own), Gossip::Opened { .. }) => own.hurry(),
-            (Self::Mirror(own), Gossip::Closed { .. }) => own.doubt(),
-            _ => {}
-        }
-    }
-
-    pub(crate) fn worked(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        mark: Box<NextMark>,
-        out: &mut Outputs,
-    ) {
-        if let Self::Replicated(own) = self {
-            own.write_mark(&mut cx.replica(), now, mark, out);
-        }
-    }
-
-    /// Handles the answer to an outgoing request of this store kind.
-    pub(crate) fn errand_done(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        errand: ErrandId,
-        result: Answer,
-        out: &mut Outputs,
-    ) {
-        match self {
-            Self::Owned | Self::Strong(_) => {}
-            Self::Replicated(replicated) => {
-                replicated.joining_answered(&mut cx.replica(), now, errand, &result, out);
-            }
-            Self::Ruled(ruled) => {
-                ruled.answered(now, (errand, &result), out);
-            }
-            // A mirror polls again when its store opens.
-            Self::Mirror(_) if !cx.state.is_open() => {}
-            Self::Mirror(mirror) => mirror.take_answer(cx.state, now, errand, result, out),
-        }
-    }
-
-    /// Adopts the state that was read from the log. Keeps the information about neighbours that the process has gathered
-    /// since it started.
-    pub(crate) fn take_up(&mut self, read: Self) {
-        match (&mut *self, read) {
-            (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
-            (Self::Ruled(own), Self::Ruled(mut read)) => own.take_up_log(&mut read),
-            (_, read) => *self = read,
-        }
-    }
-
-    /// Resets the kind-specific state after a backup was restored, or after the process has moved to another machine.
-    pub(crate) fn restored(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
-        if let Self::Replicated(own) = self {
-            own.restored(&mut cx.replica(), now, out);
-        }
-    }
-
-    /// Starts the kind-specific work once the store is open.
-    pub(crate) fn opened(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
-        match self {
-            Self::Owned | Self::Strong(_) => {}
-            Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
-            Self::Ruled(own) => own.opened(&cx.rules()),
-            Self::Mirror(own) => {
-                // A mirror may apply one answer from its source as several revisions. Rules must not see the
-                // intermediate revisions.
-                cx.serving.readers.backlog = Default::default();
-                own.opened(cx.state, now, cx.setup.mirroring.as_ref());
-            }
-        }
-    }
-
-    pub(crate) fn tick(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
-        if let Self::Replicated(own) = self {
-            own.tick(&mut cx.replica(), now, out);
-        }
-    }
-
-    /// Records the time after each input.
-    pub(crate) fn note_time(&mut self, now: Time) {
-        match self {
-            Self::Owned | Self::Strong(_) | Self::Mirror(_) => {}
-            Self::Replicated(own) => own.note_time(now),
-            Self::Ruled(own) => own.note_time(now),
-        }
-    }
-
-    /// Returns the monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to
-    /// wait for.
-    pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
-        match self {
-            Self::Owned | Self::Strong(_) => None,
-            Self::Replicated(own) => own.next_wake_ms(state, neighbours),
-            // The rules cannot continue while the store is closed after a log failure (fenced), or while its commit
-            // group is full.
-            Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
-            Self::Ruled(_) => None,
-            Self::Mirror(own) => own.next_wake_ms().filter(|_| state.is_open()),
-        }
-    }
-
-    /// Answers a request that concerns more than the current tree.
-    pub(crate) fn ask(
-        &mut self,
-        cx: &mut Context<'_>,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        request: KindRequest,
-        out: &mut Outputs,
-    ) {
-        match self {
-            Self::Ruled(own) if let KindRequest::Read(read) = request => {
-                if cx.state.takes_more(id, out) {
-                    let result = own.read(&mut cx.rules(), now, caller, *read);
-                    cx.state.tickets.answer(id, result);
-                }
-            }
-            Self::Mirror(own) if let KindRequest::Read(read) = request => {
-                let result = own.read((cx.state, &mut cx.serving.reads), now, caller, *read);
-                out.push(Output::Answer { id, result });
-            }
-            Self::Owned | Self::Ruled(_) | Self::Strong(_) | Self::Mirror(_) => {
-                owned::ask(cx.state, id, &request, out)
-            }
-            Self::Replicated(own) => own.ask(&mut cx.replica(), now, id, caller, request, out),
-        }
-    }
-
-    /// Returns the part of a checkpoint that only this kind has.
-    pub(crate) fn image(&self) -> KindImage {
-        match self {
-            Self::Owned | Self::Strong(_) => KindImage::Owned,
-            Self::Replicated(own) => KindImage::Replicated(Box::new(own.replica.image())),
-            Self::Ruled(own) => KindImage::Ruled(own.options().clone(), own.progress().cloned()),
-            Self::Mirror(own) => {
-                let (options, mirrored) = own.image();
-                KindImage::Mirror(options, mirrored)
-            }
         }
     }
 
@@ -545,77 +309,10 @@ impl Kind {
 
     /// Returns the number of a replica's newest compaction point, and [`history_bytes`](Self::history_bytes).
     pub(crate) fn history(&self) -> (u64, usize) {
-        self.replica().map_or((0, 0), |replica| {
-            (replica.reducer.mark(), replica.run_bytes)
-        })
-    }
-
-    /// Logs how far the rules have read their sources, if a step is not logged yet.
-    pub(crate) fn log_rules_progress(&mut self, cx: &mut Context<'_>) {
-        if let Self::Ruled(own) = self {
-            own.log_last_step(&mut cx.rules());
+        match self {
+            #[cfg(feature = "replicated")]
+            Self::Replicated(own) => (own.replica.reducer.mark(), own.replica.run_bytes),
+            _ => (0, 0),
         }
     }
-}
-
-impl Replay for Kind {
-    fn replay(
-        &mut self,
-        head: &mut Head,
-        config: &Config,
-        record: Record,
-    ) -> Result<Option<(Changes, Lost)>, StoreError> {
-        head.note_time_of(&record);
-        match record {
-            Record::Replica { id, root } => {
-                let replica = Replica::new(id, root, keys(config.replication.as_ref())?.clone());
-                *self = Self::Replicated(Replicated::new(replica));
-                Ok(None)
-            }
-            Record::Own(_)
-            | Record::Replacing(..)
-            | Record::Sealed(_)
-            | Record::DraftsDropped
-            | Record::Fact(_)
-            | Record::Merged { .. } => match self {
-                Self::Replicated(own) => own.replica.replay(head, record),
-                _ => {
-                    let what = "found events in the log of a store that is not replicated";
-                    Err(StoreError::new(StoreErrorKind::Corrupt, what))
-                }
-            },
-            Record::Rules(options) => {
-                *self = Self::Ruled(Native::new(|| Box::new(Ruled::new(options)))?);
-                Ok(None)
-            }
-            Record::RulesRead(progress) if let Self::Ruled(own) = self => {
-                own.set_progress(progress);
-                Ok(None)
-            }
-            Record::Mirror(options) => {
-                *self = Self::Mirror(Native::new(|| match self {
-                    Self::Mirror(own) => own.with_options(options),
-                    _ => Mirror::new(options, None),
-                })?);
-                Ok(None)
-            }
-            Record::Mirrored(mirrored) if let Self::Mirror(own) = self => {
-                own.set_mirrored(mirrored);
-                Ok(None)
-            }
-            record => head.replay(record),
-        }
-    }
-}
-
-/// Returns the configuration of a replica.
-///
-/// # Errors
-///
-/// [`Config`](StoreErrorKind::Config) if the process has no replication configuration.
-pub(crate) fn keys(replication: Option<&Replication>) -> Result<&Replication, StoreError> {
-    replication.ok_or_else(|| {
-        let what = "the store is replicated, but `Config::replication` is missing";
-        StoreError::new(StoreErrorKind::Config, what)
-    })
 }

@@ -42,101 +42,101 @@
 //! This crate uses no IO, clock or random source. The documentation of its types describes sessions, revisions and limits.
 //! `dhlrs-wire` defines the messages, and `dhlrs-engine` runs many stores in one process.
 
+#![cfg_attr(
+    not(all(feature = "replicated", feature = "rules")),
+    expect(
+        unused,
+        reason = "a kind that is left out uses some of the imports and parameters"
+    )
+)]
 #![expect(
     missing_docs,
     clippy::missing_errors_doc,
     reason = "an inner crate documents only what a name cannot say"
 )]
 
-mod config;
-mod durable;
-mod error;
 mod kinds;
 mod machine;
 mod migrate;
-mod planted;
-mod port;
-mod request;
+mod past;
 mod serving;
-mod state;
-mod write;
+mod store;
 
-pub use config::check::Check;
-pub use config::derived::{
+pub use dhlrs_bag::formats::content_from_json;
+pub use dhlrs_resolver::NESTED_RESOLVERS_MAX;
+pub use dhlrs_store_core::config::check::Check;
+pub use dhlrs_store_core::config::derived::{
     DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
     DeriveErrorKind, Derived, Inputs,
 };
-pub use config::outlets::{BACKLOG_BYTES_MAX, ForwardMode};
-pub use config::outlets::{OutletOptions, Spool, TopicOptions};
-pub use config::{
+pub use dhlrs_store_core::config::outlets::{
+    BACKLOG_BYTES_MAX, ForwardMode, OutletOptions, Spool, TopicOptions,
+};
+pub use dhlrs_store_core::config::{
     Authority, Config, ControlKeeper, FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward,
     GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
-pub use durable::answer::ANSWER_BYTES_MAX;
-pub use durable::chunk::TopicPayload;
-pub use durable::cursor::TopicCursor;
-pub use durable::deadline::Deadline;
-pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
-pub use durable::freshness::UpToDate;
-pub use durable::gap::GapCause;
-pub use durable::image::{CheckpointRole, Image};
-pub use durable::lineage::INCARNATIONS_MAX;
-pub use durable::record::RECORD_BYTES_MAX;
-pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
-pub use error::{StoreError, StoreErrorKind};
-pub use kinds::cluster_layout;
-pub use kinds::mirror::Mirroring;
-pub use kinds::past::blob_scan::BlobScan;
-pub use kinds::past::branch::{EncodedAnswer, NEIGHBOURS_MAX, PastBranch};
-pub use kinds::past::change_log::ChangeLogReader;
-pub use kinds::past::search::{PastError, PastLog};
-pub use kinds::past::trail::{BranchChange, Trail};
-pub use kinds::past::{PastReader, PastStore};
-pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
-pub use kinds::replicated::old_copy::OldCopy;
-pub use kinds::replicated::queries::past_events::PastEvents;
-pub use kinds::replicated::salvage::Salvage;
-pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
-pub use kinds::ruled::external_writes::{check_writes, rules_read};
-pub use kinds::ruled::facts::rules_facts;
-pub use kinds::ruled::placement::Reacts;
-pub use kinds::ruled::restores::RESTORED_WITH_REACTIONS;
-pub use kinds::ruled::workers::Workers;
-pub use kinds::ruled::{RULES_NODE, Ruling};
-pub use machine::Store;
-pub use machine::old_replicas::ReturnProgress;
-pub use machine::replica_status::CutOff;
-pub use migrate::{old_sessions, records_with_writers};
-pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
-pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
-pub use port::kept_log::start::LogStart;
-pub use port::kept_log::{LogBookmark, LogPiece, LogSource};
-pub use port::memory::{Footprint, MemoryPressure, MemoryState};
-pub use port::provenance::Upstream;
-pub use port::replay::ReplayCache;
-pub use port::strong::{GroupFacts, RightsStanding, RightsView, Role, StrongInput, StrongOutput};
-pub use port::work::{Work, Worked};
-pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn};
-pub use request::{Caller, ErrandId, RequestId};
-pub use serving::forward::echo::EchoFilter;
-pub use serving::forward::missing_changes::Unpublished;
-pub use serving::forward::missing_changes::{Lacking, TopicFinding};
-pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication};
-pub use serving::forward::recent::PendingRevision;
-pub use serving::readers::{CatchUp, StoreCatalog, stores_behind};
-pub use state::attribution_files::ReplicaAttributions;
-
-pub use dhlrs_bag::formats::content_from_json;
-pub use dhlrs_resolver::NESTED_RESOLVERS_MAX;
-pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
-pub use serving::records::{NodeRecord, Recorded};
-pub use serving::records::{SPELLING, STAMP};
-pub use serving::search::cursor::Cursor as SearchCursor;
-pub use serving::search::index::IndexedField;
-pub use serving::watches::WATCHES_MAX;
-pub use state::session::{
+pub use dhlrs_store_core::durable::answer::ANSWER_BYTES_MAX;
+pub use dhlrs_store_core::durable::chunk::TopicPayload;
+pub use dhlrs_store_core::durable::cursor::TopicCursor;
+pub use dhlrs_store_core::durable::deadline::Deadline;
+pub use dhlrs_store_core::durable::entry::{RAFT_LOG_MARK, records_of_recovery};
+pub use dhlrs_store_core::durable::freshness::UpToDate;
+pub use dhlrs_store_core::durable::gap::GapCause;
+pub use dhlrs_store_core::durable::image::{CheckpointRole, Image};
+pub use dhlrs_store_core::durable::lineage::INCARNATIONS_MAX;
+pub use dhlrs_store_core::durable::record::RECORD_BYTES_MAX;
+pub use dhlrs_store_core::durable::rules::{RESTORED_WITH_REACTIONS, RULES_NODE};
+pub use dhlrs_store_core::durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
+pub use dhlrs_store_core::error::{StoreError, StoreErrorKind};
+pub use dhlrs_store_core::planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
+pub use dhlrs_store_core::port::attribution::{
+    AttributedSpan, AttributionBatch, AttributionSource,
+};
+pub use dhlrs_store_core::port::kept_log::start::LogStart;
+pub use dhlrs_store_core::port::kept_log::{LogBookmark, LogPiece, LogSource};
+pub use dhlrs_store_core::port::memory::{Footprint, MemoryPressure, MemoryState};
+pub use dhlrs_store_core::port::provenance::Upstream;
+pub use dhlrs_store_core::port::replay::ReplayCache;
+pub use dhlrs_store_core::port::strong::{
+    GroupFacts, RightsStanding, RightsView, Role, StrongInput, StrongOutput,
+};
+pub use dhlrs_store_core::port::work::{Work, Worked};
+pub use dhlrs_store_core::port::{
+    Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn,
+};
+pub use dhlrs_store_core::request::{Caller, ErrandId, RequestId};
+pub use dhlrs_store_core::serving::readers::{CatchUp, StoreCatalog, stores_behind};
+pub use dhlrs_store_core::serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
+pub use dhlrs_store_core::serving::records::{NodeRecord, Recorded, SPELLING, STAMP};
+pub use dhlrs_store_core::serving::watches::WATCHES_MAX;
+pub use dhlrs_store_core::state::attribution_files::ReplicaAttributions;
+pub use dhlrs_store_core::state::session::{
     NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX, STORE_ANSWER_BYTES_MAX,
     STORE_SESSIONS_MAX,
 };
-pub use write::intent::CONSUMED_PREFIX;
+pub use dhlrs_store_core::write::intent::CONSUMED_PREFIX;
+pub use dhlrs_store_outlets::{
+    EchoFilter, Lacking, Mirroring, PUBLICATIONS_MAX, PendingRevision, Publication, TopicFinding,
+    Unpublished,
+};
+#[cfg(feature = "replicated")]
+pub use dhlrs_store_replica::{
+    CutOff, OldCopy, PastEvents, ReplicaView, ReturnProgress, Salvage, TOPIC_RECORD_BYTES_MAX,
+    TopicCheckpoint,
+};
+#[cfg(feature = "rules")]
+pub use dhlrs_store_rules::{
+    EVALUATION_BYTES_MAX, Reacts, Ruling, Workers, check_writes, rules_facts, rules_read,
+};
+pub use dhlrs_store_search::{Cursor as SearchCursor, IndexedField};
+pub use kinds::cluster_layout;
+pub use migrate::{old_sessions, records_with_writers};
+pub use past::blob_scan::BlobScan;
+pub use past::branch::{EncodedAnswer, NEIGHBOURS_MAX, PastBranch};
+pub use past::change_log::ChangeLogReader;
+pub use past::search::{PastError, PastLog};
+pub use past::trail::{BranchChange, Trail};
+pub use past::{PastReader, PastStore};
+pub use store::Store;

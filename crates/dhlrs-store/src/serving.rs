@@ -1,39 +1,27 @@
 //! The parts that serve the tree to readers: reads, watches, resolvers, derived values and forwards.
 
-pub(crate) mod derivations;
-pub(crate) mod derived_values;
-pub(crate) mod forward;
-pub(crate) mod locks;
-pub(crate) mod questions;
-pub(crate) mod readers;
-pub(crate) mod reads;
-pub(crate) mod records;
-pub(crate) mod replaced;
-pub(crate) mod resolve;
-pub(crate) mod search;
-pub(crate) mod watches;
-pub(crate) mod whole_states;
-
 use dhlrs_clock::Time;
+use dhlrs_path::Path;
 use dhlrs_resolver::Resolvers;
+use dhlrs_store_core::durable::ticket::Batch;
+use dhlrs_store_core::kinds::neighbours::Neighbours;
+use dhlrs_store_core::port::Outputs;
+use dhlrs_store_core::request::RequestId;
+use dhlrs_store_core::serving::derivations::Derivations;
+use dhlrs_store_core::serving::derived_values::Deriving;
+use dhlrs_store_core::serving::locks::LockWaiters;
+use dhlrs_store_core::serving::questions::Questions;
+use dhlrs_store_core::serving::readers::Readers;
+use dhlrs_store_core::serving::reads::Reads;
+use dhlrs_store_core::serving::replays::Replays;
+use dhlrs_store_core::serving::resolve::{Resolving, Waiting};
+use dhlrs_store_core::serving::watches::Watches;
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::state::head::Head;
+use dhlrs_store_core::write::commit::Committer;
+use dhlrs_store_outlets::{Duty, Forwarding, Forwards, Omissions};
+use dhlrs_store_search::Searches;
 use dhlrs_trigger::Triggers;
-
-use crate::durable::ticket::Batch;
-use crate::port::Outputs;
-use crate::request::RequestId;
-use crate::serving::derivations::Derivations;
-use crate::serving::derived_values::Deriving;
-use crate::serving::forward::lifecycle::Forwarding;
-use crate::serving::forward::{Duty, Forwards};
-use crate::serving::locks::LockWaiters;
-use crate::serving::questions::Questions;
-use crate::serving::readers::Readers;
-use crate::serving::reads::Reads;
-use crate::serving::resolve::{Resolving, Waiting};
-use crate::serving::search::Searches;
-use crate::serving::watches::Watches;
-use crate::state::State;
-use crate::state::head::Head;
 
 /// The readers and subscribers of a store. None of this state is logged.
 #[derive(Debug)]
@@ -49,6 +37,9 @@ pub(crate) struct Serving {
     pub(crate) questions: Questions,
     pub(crate) searches: Searches,
     pub(crate) locks: LockWaiters,
+    pub(crate) replays: Replays,
+    pub(crate) omissions: Omissions,
+    pub(crate) neighbours: Neighbours,
 }
 
 impl Serving {
@@ -66,6 +57,9 @@ impl Serving {
             questions: Questions::default(),
             searches: Searches::default(),
             locks: LockWaiters::default(),
+            replays: Replays::default(),
+            omissions: Omissions::default(),
+            neighbours: Neighbours::new(),
         }
     }
 
@@ -93,6 +87,20 @@ impl Serving {
             derivations: &mut self.derivations,
             triggers: &self.triggers,
         }
+    }
+
+    pub(crate) fn committer(&mut self) -> Committer<'_> {
+        Committer {
+            wants_trees: self.wants_trees(),
+            derivations: Some(&mut self.derivations),
+            triggers: &self.triggers,
+        }
+    }
+
+    /// Warns if an outlet, or the mirror of this path, leaves out a derived value.
+    pub(crate) fn warn_of_derived(&mut self, mirrored: Option<&Path<'_>>, out: &mut Outputs) {
+        self.omissions
+            .warn_of_derived(&self.forwards, &self.derivations, mirrored, out);
     }
 
     /// Whether a forward, or the rules of another store, need the trees before and after each revision.
@@ -132,6 +140,7 @@ impl Serving {
         self.watches.end(id);
         self.searches.cancel(id);
         self.locks.cancel(id);
+        self.replays.cancel(id);
         self.questions.waiting.remove(&id);
         self.resolving(state).stop_waiting(now, id, out);
     }

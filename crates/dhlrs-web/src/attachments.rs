@@ -304,7 +304,7 @@ pub(crate) async fn upload_all(store: Handle) {
         process
             .engine
             .store(store.name())
-            .filter(|open| open.is_in_sync())?;
+            .filter(|open| open.replica().is_in_sync())?;
         let kept = process.kept(store.name());
         Some(&kept.uploads - &kept.attaching).filter(|ids| !ids.is_empty())
     };

@@ -41,7 +41,8 @@ pub(crate) async fn recover(handle: &Handle, settings: &[OldSettings]) -> Result
 pub(crate) async fn finish(handle: &Handle) -> Result<Instruction> {
     let named = handle.shared.until(|process| {
         let store = process.engine.store_mut(handle.name())?;
-        let is_done = store.return_progress() == Some(ReturnProgress::Done) && store.is_in_sync();
+        let is_done = store.replica().return_progress() == Some(ReturnProgress::Done)
+            && store.replica().is_in_sync();
         is_done.then(|| store.named_blobs().ok())?
     });
     let named = named.await;

@@ -52,6 +52,7 @@ pub(crate) async fn status(handle: &Handle) -> Result<Instruction> {
             .iter()
             .filter(|problem| problem.kind != ProblemKind::DraftsWaiting);
         let changes = store
+            .replica()
             .unsent_events(&confirmed)
             .filter(|event| event.following == 0)
             .count();
@@ -61,11 +62,11 @@ pub(crate) async fn status(handle: &Handle) -> Result<Instruction> {
         let remaining = peers.map(|peer| peer.ahead).max().unwrap_or(0);
         json!({
          "key": key.to_string(),
-         "inSync": store.is_in_sync(),
-         "cutOff": store.cut_off().map(CutOff::name).or(has_other_root.then_some("other_root")),
-         "writable": store.accepts_writes(),
+         "inSync": store.replica().is_in_sync(),
+         "cutOff": store.replica().cut_off().map(CutOff::name).or(has_other_root.then_some("other_root")),
+         "writable": store.replica().accepts_writes(),
          "unsent": { "changes": changes, "attachments": attachments },
-         "drafts": store.own_draft_events().filter(|event| event.following == 0).count(),
+         "drafts": store.replica().own_draft_events().filter(|event| event.following == 0).count(),
          "conflicts": conflicts,
          "events": { "received": received, "remaining": remaining },
          "problems": Vec::from_iter(failures.chain(shown.map(problem_value))),
@@ -83,8 +84,9 @@ pub(crate) fn unsent(handle: &Handle) -> Result<Instruction> {
         handle.with_kept(|kept| (kept.confirmed.clone(), kept.uploads.clone()));
     answer(handle, |store| {
         let paths: BTreeSet<_> = store
+            .replica()
             .unsent_events(&confirmed)
-            .filter_map(|event| store.changed_path(event))
+            .filter_map(|event| store.replica().changed_path(event))
             .collect();
         let root = store.published().root();
         let nodes = [root]
@@ -134,8 +136,8 @@ pub(crate) async fn follow(handle: Handle) {
                     .store(handle.name())
                     .filter(|store| store.is_open())?;
                 let mut ends = stored.clone();
-                store.update_confirmed(&mut ends);
-                let is_in_sync = store.is_in_sync();
+                store.replica().update_confirmed(&mut ends);
+                let is_in_sync = store.replica().is_in_sync();
                 if std::mem::replace(&mut was_in_sync, is_in_sync) != is_in_sync {
                     process.note_new_status();
                 }

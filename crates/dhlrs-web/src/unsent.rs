@@ -21,11 +21,17 @@ pub(crate) fn records(handle: &Handle, pattern: &Pattern, is_whole: bool) -> Res
         handle.with_kept(|kept| (kept.confirmed.clone(), kept.uploads.clone()));
     let rows = handle.shared.with(|process| {
         let store = process.engine.store(handle.name())?;
-        let tree = store.drafted_tree();
-        let unsent = store.unsent_events(&confirmed).map(|event| (event, false));
-        let drafts = store.own_draft_events().map(|event| (event, true));
+        let tree = store.replica().drafted_tree();
+        let unsent = store
+            .replica()
+            .unsent_events(&confirmed)
+            .map(|event| (event, false));
+        let drafts = store
+            .replica()
+            .own_draft_events()
+            .map(|event| (event, true));
         let changed = unsent.chain(drafts).filter_map(|(event, is_draft)| {
-            Some((store.changed_path(event)?.parse().ok()?, is_draft))
+            Some((store.replica().changed_path(event)?.parse().ok()?, is_draft))
         });
         let uploading = upload_paths(&tree, &uploads).map(|path| (path, false));
         let all = is_whole.then(|| tree.stored_query(pattern));

@@ -310,10 +310,11 @@ impl Writer<'_> {
         self.store.shared.with(|process| {
             let store = process.engine.store(self.store.name());
             store.is_some_and(|store| {
-                store.awaits_feed()
+                store.replica().awaits_feed()
                     && store
+                        .replica()
                         .draft_events()
-                        .filter_map(|event| store.changed_path(event))
+                        .filter_map(|event| store.replica().changed_path(event))
                         .any(is_within)
             })
         })

@@ -200,7 +200,7 @@ impl Step<'_> {
             }
             let lag = store.and_then(|(name, store)| {
                 let (link, _) = self.replication.topics.of_store(name).next()?;
-                store.events_apart(link)
+                store.replica().events_apart(link)
             });
             status.waiting = status.waiting.max(lag.unwrap_or(0));
             status
@@ -263,6 +263,7 @@ impl Step<'_> {
             if is_detailed {
                 status.indexes = store.indexes();
                 let delaying = store
+                    .replica()
                     .delaying_compaction()
                     .into_iter()
                     .take(DELAYING_NAMES_MAX);

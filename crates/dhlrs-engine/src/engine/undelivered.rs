@@ -53,8 +53,8 @@ impl Engine {
             if store.has_unpublished_changes() {
                 add(format!("the last changes of the store {name}"), true, false);
             }
-            let owes_events = store.owes_events();
-            if owes_events || store.has_unconfirmed_writes() {
+            let owes_events = store.replica().owes_events();
+            if owes_events || store.replica().has_unconfirmed_writes() {
                 add(
                     format!("the last writes to the replica {name}"),
                     owes_events,

@@ -82,7 +82,10 @@ impl Replication {
         root: Option<PublicKey>,
     ) {
         let (node, name) = (theirs.node(), theirs.store());
-        let log = router.stores.get(name).and_then(Store::control_log);
+        let log = router
+            .stores
+            .get(name)
+            .and_then(|store| store.replica().control_log());
         let ours = log.map(|log| *log.root());
         if ours == root {
             return;

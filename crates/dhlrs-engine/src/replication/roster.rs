@@ -118,7 +118,7 @@ impl Replication {
             if matches!(
                 contact.state,
                 ContactState::InSync | ContactState::NotInSync
-            ) && store.is_revoked(&key)
+            ) && store.replica().is_revoked(&key)
             {
                 contact.state = ContactState::Revoked;
             }
@@ -170,16 +170,16 @@ impl Replication {
         let mut problems = Vec::new();
         for (name, store) in stores
             .iter()
-            .filter(|(_, store)| store.control_log().is_some())
+            .filter(|(_, store)| store.replica().control_log().is_some())
         {
-            let kind = match store.has_root_key() {
+            let kind = match store.replica().has_root_key() {
                 true => ProblemKind::CopyCutOff,
                 false => ProblemKind::ControlForked,
             };
             // Ignore forks seen before this replica's last successful sync, because this replica may have rejoined
             // since. This does not apply to the root-key node, which never changes its branch.
             let synced = self.roster.newest(name).filter(|(_, contact)| {
-                contact.state == ContactState::InSync && !store.has_root_key()
+                contact.state == ContactState::InSync && !store.replica().has_root_key()
             });
             let synced_ms = synced
                 .map(|(_, contact)| contact.wall_ms)
@@ -191,11 +191,11 @@ impl Replication {
                 // A replica that signs in rejoins by itself, under another name.
                 let signs_in = || {
                     !peers.admits_key(&key)
-                        && (store.is_browser(&key) || stores.has_template_for(name))
+                        && (store.replica().is_browser(&key) || stores.has_template_for(name))
                 };
                 if contact.state == ContactState::CutOff
                     && is_recent
-                    && !store.is_revoked(&key)
+                    && !store.replica().is_revoked(&key)
                     && !signs_in()
                 {
                     problems.push(
@@ -228,7 +228,7 @@ impl Replication {
                 node: link.peer.name.clone(),
                 wall_ms: now.wall_ms,
                 level: dhlrs_link::VERSION,
-                state: store.contact_state(id),
+                state: store.replica().contact_state(id),
             };
             self.roster.note((name.clone(), link.peer.key), contact);
         }
@@ -249,7 +249,7 @@ pub(super) fn grant_problems(roster: &Roster, peers: &Peers, stores: &Stores) ->
     let mut problems = Vec::new();
     for (name, store) in stores
         .iter()
-        .filter(|(_, store)| peers.has_access_list() && store.has_root_key())
+        .filter(|(_, store)| peers.has_access_list() && store.replica().has_root_key())
     {
         for key in authors(store) {
             // A browser that signs in has no line. It links only with this node, which enforces its rights. In the store of
@@ -258,15 +258,22 @@ pub(super) fn grant_problems(roster: &Roster, peers: &Peers, stores: &Stores) ->
             let mut principals = peers.principals_of(&Holder::Key(key, None));
             principals.retain(|(_, principal)| matches!(principal.kind(), Key | Allowed | Own));
             if principals.is_empty()
-                && (store.is_browser(&key) || stores.has_template_for(name) && !has_met())
+                && (store.replica().is_browser(&key) || stores.has_template_for(name) && !has_met())
             {
                 continue;
             }
             let permits = principals
                 .iter()
                 .flat_map(|(_, principal)| principal.permits());
-            let may_write = store.grant_of(&key).is_some_and(|grant| !grant.is_empty());
-            if may_write && !store.is_granted_within(&key, &writable_paths(permits, name)) {
+            let may_write = store
+                .replica()
+                .grant_of(&key)
+                .is_some_and(|grant| !grant.is_empty());
+            if may_write
+                && !store
+                    .replica()
+                    .is_granted_within(&key, &writable_paths(permits, name))
+            {
                 let message = format!(
                     "the grant of {key} exceeds its rights in the access file, and other replicas accept its changes"
                 );
@@ -281,13 +288,17 @@ pub(super) fn grant_problems(roster: &Roster, peers: &Peers, stores: &Stores) ->
 
 /// Returns the keys that have a grant. For a store without a root key, returns the keys that have written.
 fn authors(store: &Store) -> BTreeSet<PublicKey> {
-    match store.control_log() {
+    match store.replica().control_log() {
         Some(log) => log
             .grants()
             .map(|(feed, _)| feed.author)
-            .filter(|key| !store.is_revoked(key))
+            .filter(|key| !store.replica().is_revoked(key))
             .collect(),
-        None => store.feeds_held().map(|(feed, _)| feed.author).collect(),
+        None => store
+            .replica()
+            .feeds_held()
+            .map(|(feed, _)| feed.author)
+            .collect(),
     }
 }
 

@@ -84,7 +84,7 @@ impl Replication {
         // time.
         for (store, _) in stores
             .iter()
-            .filter(|(_, store)| store.control_log().is_some())
+            .filter(|(_, store)| store.replica().control_log().is_some())
         {
             let mut names = BTreeMap::from([(own.key, &own.name)]);
             for link in self

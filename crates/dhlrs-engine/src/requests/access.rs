@@ -121,10 +121,10 @@ impl Router<'_> {
             let writable = principal.scope(Right::Write, true);
             writable.check(name, std::slice::from_ref(&moving.path))?;
             if let Some(store) = self.stores.get(name)
-                && store.control_log().is_some()
-                && (store.is_revoked(&peer.key)
+                && store.replica().control_log().is_some()
+                && (store.replica().is_revoked(&peer.key)
                     || !principal.is_admin()
-                        && store.grant_of(&peer.key) != Some(Capability::default()))
+                        && store.replica().grant_of(&peer.key) != Some(Capability::default()))
             {
                 return Err(format!(
                     "move a record of {name}: that needs a grant without restrictions"
@@ -164,7 +164,7 @@ impl Router<'_> {
             && self
                 .stores
                 .get(name)
-                .is_some_and(|store| store.is_granted_within(&peer.key, &paths))
+                .is_some_and(|store| store.replica().is_granted_within(&peer.key, &paths))
     }
 
     /// Checks the route of a request, and adds the neighbour to the senders that need a grant.
@@ -207,12 +207,12 @@ impl Router<'_> {
         let Some(store) = self
             .stores
             .get(name)
-            .filter(|store| store.control_log().is_some())
+            .filter(|store| store.replica().control_log().is_some())
         else {
             return Ok(());
         };
         // A request has no store id, so a store of the same name elsewhere is treated as a replica.
-        if store.is_revoked(&peer.key) {
+        if store.replica().is_revoked(&peer.key) {
             // The store permanently refuses the neighbour's own writes. Writes that the neighbour relays may find
             // another route.
             if matches!(effect, OpensSession | Writes) && ends_here && request.is_of_neighbour {
@@ -225,7 +225,11 @@ impl Router<'_> {
             return Err(Refusal::new(kind, message));
         }
         for key in request.senders.iter().filter(|_| ends_here) {
-            let message = match store.grant_of(key).filter(|grant| !grant.is_empty()) {
+            let message = match store
+                .replica()
+                .grant_of(key)
+                .filter(|grant| !grant.is_empty())
+            {
                 // The store enforces the restrictions of the neighbour's grant only.
                 Some(grant) if *key == peer.key || grant == Capability::default() => continue,
                 Some(_) => format!(

@@ -14,10 +14,14 @@ use crate::node::REALM;
 /// Never fails for events that a replica holds.
 pub fn full_run_bytes(store: &Store) -> Result<u64, RunError> {
     let mut bytes = 0;
-    for (feed, _) in store.feeds_held() {
+    for (feed, _) in store.replica().feeds_held() {
         let signer = KeyedHashSigner::new(REALM, feed.author);
         let mut writer = RunWriter::new(store.id(), feed, RunLimits::default());
-        let mut events = store.events_of(&feed).map(|stored| stored.event).peekable();
+        let mut events = store
+            .replica()
+            .events_of(&feed)
+            .map(|stored| stored.event)
+            .peekable();
         while let Some(first) = events.next() {
             let mut group = vec![first];
             group.extend(events.by_ref().take(usize::from(first.following)));

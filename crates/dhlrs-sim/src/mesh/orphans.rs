@@ -9,11 +9,11 @@ use dhlrs_store::Store;
 /// replicas have the same events, these feeds are blocked for ever.
 #[must_use]
 pub fn orphans(store: &Store) -> BTreeSet<FeedId> {
-    let held: BTreeMap<FeedId, u64> = (store.feeds_held())
+    let held: BTreeMap<FeedId, u64> = (store.replica().feeds_held())
         .map(|(feed, state)| (feed, state.end.seq))
         .collect();
-    let closed: BTreeMap<FeedId, u64> = store.feeds_closed().collect();
-    let reduced = store.reduced();
+    let closed: BTreeMap<FeedId, u64> = store.replica().feeds_closed().collect();
+    let reduced = store.replica().reduced();
     let done = |feed: &FeedId| reduced.get(feed).map_or(0, |end| end.seq);
     let mut orphans = BTreeSet::new();
     loop {
@@ -24,7 +24,7 @@ pub fn orphans(store: &Store) -> BTreeSet<FeedId> {
         };
         let is_orphan = |feed: &&FeedId| {
             // Only the first event of a transaction lists dependencies.
-            let mut events = store.events_of(feed);
+            let mut events = store.replica().events_of(feed);
             let next = events.find(|stored| stored.event.dot.seq > done(feed));
             next.is_some_and(|next| next.event.deps.iter().any(is_out_of_reach))
         };

@@ -37,7 +37,7 @@ impl Storm {
 
     pub(super) fn control_log(&self, node: NodeIndex) -> Option<&ControlLog> {
         let store = self.cluster.engine(node)?.store(&STORE.parse().ok()?)?;
-        store.control_log()
+        store.replica().control_log()
     }
 
     fn decide(&mut self, request: ControlRequest) {

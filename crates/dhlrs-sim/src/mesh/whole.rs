@@ -34,10 +34,10 @@ impl Storm {
             let Some(store) = self.store(node).filter(|store| store.is_open()) else {
                 continue;
             };
-            let frontier: Vec<_> = store.reduced().into_iter().collect();
-            let frontier = (store.reduced_control(), frontier);
+            let frontier: Vec<_> = store.replica().reduced().into_iter().collect();
+            let frontier = (store.replica().reduced_control(), frontier);
             let hash = store.state_hash();
-            if let Some((mark, false)) = store.agrees_with_mark() {
+            if let Some((mark, false)) = store.replica().agrees_with_mark() {
                 let place = node.0;
                 return Err(format!(
                     "n{place} has compacted history at record {mark} to something else"
@@ -88,8 +88,8 @@ impl Storm {
             let Some(store) = self.store(node).filter(|store| store.is_open()) else {
                 return Some(format!("n{number} is not open"));
             };
-            let reduced = store.reduced();
-            let mut behind: Vec<_> = (store.feeds_held())
+            let reduced = store.replica().reduced();
+            let mut behind: Vec<_> = (store.replica().feeds_held())
                 .filter(|(feed, state)| reduced.get(feed).map_or(0, |end| end.seq) != state.end.seq)
                 .collect();
             if loses_disks && !behind.is_empty() {
@@ -99,6 +99,7 @@ impl Storm {
             if let Some((feed, state)) = behind.into_iter().next() {
                 let done = reduced.get(&feed).map_or(0, |end| end.seq);
                 let mut next = store
+                    .replica()
                     .events_of(&feed)
                     .skip_while(|own| own.event.dot.seq <= done);
                 let next = next.next().map(|next| (next.event.stamp, &next.event.deps));
@@ -107,8 +108,8 @@ impl Storm {
                     state.end.seq
                 ));
             }
-            let closed: BTreeMap<_, _> = store.feeds_closed().collect();
-            let feeds: Vec<_> = (store.feeds_held())
+            let closed: BTreeMap<_, _> = store.replica().feeds_closed().collect();
+            let feeds: Vec<_> = (store.replica().feeds_held())
                 .map(|(feed, state)| (feed, state.end, closed.get(&feed).copied()))
                 .collect();
             let known = first.get_or_insert_with(|| feeds.clone());
@@ -129,7 +130,7 @@ impl Storm {
             let Some(store) = self.store(node).filter(|store| store.is_open()) else {
                 return Some(format!("n{number} is not open"));
             };
-            let Some(log) = store.control_log() else {
+            let Some(log) = store.replica().control_log() else {
                 return Some(format!("n{number} has no control log"));
             };
             if log.asks().next().is_some() {
@@ -137,8 +138,8 @@ impl Storm {
                     "n{number} knows of somebody who has asked for a feed"
                 ));
             }
-            let (records, reduced) = (log.number(), store.reduced_control());
-            let known = (records, store.state_hash(), store.reduced());
+            let (records, reduced) = (log.number(), store.replica().reduced_control());
+            let known = (records, store.state_hash(), store.replica().reduced());
             if reduced != records {
                 return Some(format!(
                     "n{number} has reduced {reduced} of {records} control records"
@@ -212,7 +213,7 @@ impl Storm {
         for node in self.nodes.clone() {
             let own_drafts = self
                 .store(node)
-                .map(|store| Drafts::of(store.draft_events()));
+                .map(|store| Drafts::of(store.replica().draft_events()));
             drafts.insert(node, own_drafts.unwrap_or_default());
             let Some(store) = self.store(node) else {
                 return Err("a store is not there at the end".to_owned());
@@ -222,14 +223,15 @@ impl Storm {
             images.push((node, rows));
             history.hash = store.state_hash().unwrap_or_default();
             history.feeds.clear();
-            for (feed, state) in store.feeds_held() {
+            for (feed, state) in store.replica().feeds_held() {
                 let events = store
+                    .replica()
                     .events_of(&feed)
                     .take_while(|stored| stored.event.dot.seq <= state.end.seq);
                 let events = events.map(|stored| (stored.event.clone(), stored.id));
                 history.feeds.insert(feed, events.collect());
             }
-            history.closed = store.feeds_closed().collect();
+            history.closed = store.replica().feeds_closed().collect();
         }
         self.take_archive(&mut history);
         history.now_ms = self.cluster.time_of(NodeIndex(0)).wall_ms;
@@ -260,15 +262,20 @@ impl Storm {
         let Some(store) = self.store(super::root::ARCHIVE) else {
             return;
         };
-        let Some(log) = store.control_log().filter(|log| log.first() <= 1) else {
+        let Some(log) = store.replica().control_log().filter(|log| log.first() <= 1) else {
             return;
         };
         let records = (1..=log.number()).filter_map(|number| log.record(number));
         history.records = records.map(|record| record.record().clone()).collect();
         history.feeds.clear();
-        for (feed, _) in store.control_log().into_iter().flat_map(ControlLog::grants) {
-            let upto = store.reduced().get(feed).map_or(0, |end| end.seq);
-            let events = store.events_of(feed);
+        for (feed, _) in store
+            .replica()
+            .control_log()
+            .into_iter()
+            .flat_map(ControlLog::grants)
+        {
+            let upto = store.replica().reduced().get(feed).map_or(0, |end| end.seq);
+            let events = store.replica().events_of(feed);
             let events = events.take_while(|stored| stored.event.dot.seq <= upto);
             let events = events.map(|stored| (stored.event.clone(), stored.id));
             history.feeds.insert(*feed, events.collect());

@@ -2,10 +2,10 @@
 
 use dhlrs_bag::{BagNode, Value};
 use dhlrs_path::{ParsePathError, Path};
+use dhlrs_store_core::durable::rules::RULES_NODE;
 use dhlrs_wire::LockRequest;
 
-pub use crate::config::shard::{KEY_DEPTH, MAPS, Shard, shard_of};
-use crate::kinds::ruled::RULES_NODE;
+pub use dhlrs_store_core::config::shard::{KEY_DEPTH, MAPS, Shard, shard_of};
 
 /// The bag with the states of actors.
 pub const ACTORS: &str = "actors";

@@ -2,10 +2,10 @@
 
 use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
 use dhlrs_path::Path;
+use dhlrs_store_core::write::intent::is_consumed_position;
 use dhlrs_wire::{Extra, Intent};
 
 use crate::kinds::cluster_layout::BAGS_OF_MEMBERS;
-use crate::write::intent::is_consumed_position;
 
 /// The maximum size in bytes of a replacement value or of new attributes. Larger writes would fill the log.
 const SMALL_BYTES_MAX: usize = 256;

@@ -4,7 +4,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use crate::error::StoreError;
+use dhlrs_store_core::error::StoreError;
 
 #[derive(Debug)]
 pub(crate) struct Native<T> {
@@ -22,7 +22,7 @@ impl<T> Native<T> {
     #[cfg(target_family = "wasm")]
     pub(crate) fn new(_: impl FnOnce() -> Box<T>) -> Result<Self, StoreError> {
         Err(StoreError::new(
-            crate::error::StoreErrorKind::Config,
+            dhlrs_store_core::error::StoreErrorKind::Config,
             "in WebAssembly, a store must be owned or replicated",
         ))
     }

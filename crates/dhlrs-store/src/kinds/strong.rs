@@ -8,21 +8,21 @@ pub(crate) mod rights;
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Edit, MsgId};
+use dhlrs_store_core::durable::cursor::{Cursors, ProposedCursors};
+use dhlrs_store_core::kinds::owned;
+use dhlrs_store_core::planted::StrongFault;
+use dhlrs_store_core::port::provenance::Currency;
+use dhlrs_store_core::port::strong::{GroupFacts, Role};
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::state::session::Sessions;
+use dhlrs_store_core::write::apply::Decided;
+use dhlrs_store_core::write::order::Ordered;
+use dhlrs_store_core::write::size_limit::Room;
 use dhlrs_wire::{Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
 
-use crate::durable::cursor::{Cursors, ProposedCursors};
-use crate::kinds::owned;
 use crate::kinds::strong::map_keys::{follow_attributes, replacing_attributes};
 use crate::kinds::strong::read_barrier::Confirming;
 use crate::kinds::strong::rights::Rights;
-use crate::planted::StrongFault;
-use crate::port::provenance::Currency;
-use crate::port::strong::{GroupFacts, Role};
-use crate::state::State;
-use crate::state::session::Sessions;
-use crate::write::apply::Decided;
-use crate::write::order::Ordered;
-use crate::write::size_limit::Room;
 
 /// Bytes of records at which a commit group of a strong store is full. A larger group would delay the leader's
 /// heartbeats.

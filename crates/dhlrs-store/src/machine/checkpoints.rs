@@ -1,25 +1,34 @@
 //! Takes checkpoints from which the next start can begin, and prunes the log.
 
-use crate::durable::image::Image;
-use crate::durable::record::Record;
-use crate::machine::Store;
-use crate::port::{Output, Outputs};
+use dhlrs_store_core::durable::image::Image;
+use dhlrs_store_core::durable::record::Record;
+use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::state::State;
 
-impl Store {
-    /// Prepares an orderly stop, and takes a checkpoint if that shortens the next start. `is_processed` tells whether
-    /// all rules that read this store [have processed](Self::has_processed) its published revision.
-    ///
-    /// Returns whether the store waits for the driver. If so, pass in a tick and the next result, and call again.
-    pub fn prepare_stop(&mut self, is_processed: bool) -> bool {
+use crate::kinds::Kind;
+use crate::machine::writing::forwarding_of;
+use crate::serving::Serving;
+
+/// Decides which checkpoints a store writes and keeps.
+pub(crate) struct Checkpointer<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) serving: &'a mut Serving,
+    pub(crate) kind: &'a Kind,
+}
+
+impl Checkpointer<'_> {
+    pub(crate) fn prepare_stop(&mut self, is_processed: bool) -> bool {
         self.state.checkpoint.is_stopping = true;
-        if !self.is_open() || !self.state.config.logged || self.kind.strong().is_some() {
+        if !self.state.is_open() || !self.state.config.logged || self.kind.strong().is_some() {
             return false;
         }
         if self.state.checkpoint.under_way.is_some() {
             return true;
         }
         if !self.state.checkpoint.is_stop_decided {
-            if !self.state.checkpoint.shortens_start() || self.forwarding().has_spared() {
+            if !self.state.checkpoint.shortens_start()
+                || forwarding_of(self.state, self.serving, self.kind).has_spared()
+            {
                 return false;
             }
             let revision = self.state.published.revision;
@@ -31,7 +40,7 @@ impl Store {
                 return true;
             }
             // A rule store keeps its earlier states only in the log, and its readers may need them.
-            let is_processed = is_processed && self.kind.rules().is_none();
+            let is_processed = is_processed && !self.kind.has_rules();
             self.state.checkpoint.read_upto = is_processed.then_some(revision);
             self.state.checkpoint.is_wanted = !self.needs_log_before(revision);
             self.state.checkpoint.is_stop_decided = true;
@@ -43,25 +52,19 @@ impl Store {
     /// A checkpoint is taken only with a commit group that goes to disk.
     fn open_group_if_wanted(&mut self) {
         if self.state.checkpoint.is_wanted
-            && self.checkpoint_is_due()
+            && checkpoint_is_due(self.state, self.kind)
             && !self.state.tickets.has_records()
         {
             self.state.log(&Record::Materialised(Vec::new()));
         }
     }
 
-    pub(super) fn checkpoint_is_due(&self) -> bool {
-        let (state, history_bytes) = (&self.state, self.kind.history_bytes());
-        // In a strong store, the Raft group decides when to take a checkpoint.
-        self.kind.strong().is_none() && state.checkpoint.is_due(&state.config, history_bytes)
-    }
-
     /// Asks for a checkpoint after a compaction, so that the next start does not repeat the compaction.
-    pub(super) fn note_compaction(&mut self) {
+    pub(crate) fn note_compaction(&mut self) {
         if self.state.checkpoint.note_history(self.kind.history())
             && self.serving.forwards.publishing.is_empty()
             && !self.needs_log_before(self.state.head.revision)
-            && !self.forwarding().has_spared()
+            && !forwarding_of(self.state, self.serving, self.kind).has_spared()
         {
             self.state.checkpoint.is_wanted = true;
         }
@@ -69,7 +72,7 @@ impl Store {
     }
 
     /// Completes an image whose commit group has just been published, and hands it to the driver.
-    pub(super) fn write_checkpoint(
+    pub(crate) fn write_checkpoint(
         &mut self,
         ticket: u64,
         mut image: Box<Image>,
@@ -111,8 +114,8 @@ impl Store {
     /// Drops the older routine checkpoint if it is no longer needed. The history needs that checkpoint until the replay
     /// window has moved past the newer checkpoint. A backlog needs the older checkpoint until the spool has the changes
     /// between the two checkpoints.
-    pub(super) fn prune_if_possible(&mut self, out: &mut Outputs) {
-        let (serving, head) = (&self.serving, &self.state.head);
+    pub(crate) fn prune_if_possible(&mut self, out: &mut Outputs) {
+        let (serving, head) = (&*self.serving, &self.state.head);
         // TTL renewals fill the log without advancing the replay window.
         let is_overlong = head.deadlines.was_used
             && self.state.checkpoint.schedule.bytes_since / 2
@@ -127,4 +130,10 @@ impl Store {
             out.push(Output::Prune);
         }
     }
+}
+
+pub(crate) fn checkpoint_is_due(state: &State, kind: &Kind) -> bool {
+    let (state, history_bytes) = (state, kind.history_bytes());
+    // In a strong store, the Raft group decides when to take a checkpoint.
+    kind.strong().is_none() && state.checkpoint.is_due(&state.config, history_bytes)
 }

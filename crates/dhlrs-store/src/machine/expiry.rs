@@ -5,23 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{BagNode, Edit, NodeId};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Refusal, RefusalKind, Reply};
+use dhlrs_store_core::durable::record::Record;
+use dhlrs_store_core::kinds::concluded::Concluded;
+use dhlrs_store_core::port::strong::{Role, StrongOutput};
+use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::request::Caller;
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::state::checks::CheckedWriter;
+use dhlrs_store_core::state::deadlines::Sweep;
+use dhlrs_store_core::state::head::Head;
+use dhlrs_store_core::write::commit::log_judged;
+use dhlrs_store_core::write::expiry::missing;
+use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Reply};
 
-use crate::durable::record::Record;
-use crate::kinds::Concluded;
+use crate::kinds::Kind;
 use crate::kinds::cluster_layout::{is_bare_lock, is_claim, is_session};
 use crate::kinds::strong::map_keys::missing_deadlines;
-use crate::machine::Store;
-use crate::machine::locks::{holder_of, holding};
+use crate::machine::locks::{execute_own, holder_of, holding};
+use crate::machine::writing::Writer;
 use crate::migrate::moves_of_sessions;
-use crate::port::strong::{Role, StrongOutput};
-use crate::port::{Output, Outputs};
-use crate::request::Caller;
-use crate::state::checks::CheckedWriter;
-use crate::state::deadlines::Sweep;
-use crate::state::head::Head;
-use crate::write::commit::log_judged;
-use crate::write::expiry::missing;
 
 /// The maximum number of bag nodes that one tick removes, so that requests are not starved.
 const TICK_REMOVALS_MAX: usize = 512;
@@ -32,164 +34,140 @@ const PAGE_DEADLINES_MAX: usize = 4_096;
 /// The longest time in ms for which a jump of the clock goes unnoticed while anything can expire.
 const CLOCK_CHECK_MS_MAX: u64 = 1_000;
 
-impl Store {
-    /// Whether the published tree has bag nodes that expired before the start, or before this member became the leader.
-    /// Readers must not get that tree.
-    #[must_use]
-    pub fn has_overdue(&self) -> bool {
-        self.state.head.deadlines.sweep != Sweep::Done
+/// Starts expiry processing on a new leader. The stored expiry times may come from a clock that is behind.
+pub(crate) fn take_over_expiry(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
+    writer.state.head.deadlines.begin_grace(now);
+    writer.state.head.deadlines.begin_date_check();
+    adopt_old_expiry(writer, now, out);
+    writer.state.head.deadlines.sweep = Sweep::Removing(now);
+    // Ticks remove the rest, because a long step would delay the heartbeats.
+    if head_has_due(writer.state, now) {
+        remove_expired(writer, now, out);
     }
+}
 
-    /// Returns the refusal of a read while the store [has overdue bag nodes](Self::has_overdue).
-    #[must_use]
-    pub fn overdue_refusal(&self) -> Option<Refusal> {
-        self.has_overdue().then(|| {
-            let state = if self.is_open() {
-                "try again soon".to_owned()
-            } else {
-                self.state.why_unavailable()
-            };
-            let message = format!(
-                "{} must first remove the entries that expired before its start: {state}",
-                self.state.address
-            );
-            Refusal::new(RefusalKind::Unavailable, message)
-        })
+/// Gives deadlines to the keys of maps and to the cluster sessions that releases up to 0.1.3 have stored without one.
+fn adopt_old_expiry(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
+    let head = &mut writer.state.head;
+    for (key, deadline) in missing_deadlines(head, head.bag.root()) {
+        head.deadlines.adopt(key, deadline);
     }
-
-    /// Starts expiry processing on a new leader. The stored expiry times may come from a clock that is behind.
-    pub(super) fn take_over_expiry(&mut self, now: Time, out: &mut Outputs) {
-        self.state.head.deadlines.begin_grace(now);
-        self.state.head.deadlines.begin_date_check();
-        self.adopt_old_expiry(now, out);
-        self.state.head.deadlines.sweep = Sweep::Removing(now);
-        // Ticks remove the rest, because a long step would delay the heartbeats.
-        if self.head_has_due(now) {
-            self.remove_expired(now, out);
-        }
-    }
-
-    /// Gives deadlines to the keys of maps and to the cluster sessions that releases up to 0.1.3 have stored without one.
-    fn adopt_old_expiry(&mut self, now: Time, out: &mut Outputs) {
-        let head = &mut self.state.head;
-        for (key, deadline) in missing_deadlines(head, head.bag.root()) {
-            head.deadlines.adopt(key, deadline);
-        }
-        let caller = Caller::own(self.state.config.node.clone());
-        for (edits, session, timeout_ms) in moves_of_sessions(&self.state.head.bag) {
-            let extras = vec![holding(session, timeout_ms)];
-            if let Err(refusal) = self.execute_own(now, &caller, edits, extras) {
-                out.push(Output::Warning(format!(
-                    "cannot move a cluster session: {refusal}"
-                )));
-            }
-        }
-    }
-
-    /// Starts expiry processing on a head that was read from the log. After a disk error, readers keep the tree that they
-    /// have already seen, so `hides_overdue` is false.
-    pub(super) fn resume_expiry(&mut self, now: Time, hides_overdue: bool, out: &mut Outputs) {
-        if hides_overdue && self.head_has_due(now) {
-            self.state.head.deadlines.sweep = Sweep::Removing(now);
-        }
-        while self.head_has_due(now) && self.next_expiry_ms().is_some() {
-            self.remove_expired(now, out);
-        }
-    }
-
-    /// Ends each stage of the [`Sweep`] that is complete.
-    pub(super) fn advance_sweep(&mut self, out: &mut Outputs) {
-        let mut sweep = self.state.head.deadlines.sweep;
-        if sweep == Sweep::Done || !self.is_open() {
-            return;
-        }
-        if matches!(sweep, Sweep::Removing(since) if !self.head_has_due(since)) {
-            sweep = Sweep::Committing(self.state.head.revision);
-        }
-        if matches!(sweep, Sweep::Committing(last) if last <= self.state.published.revision) {
-            sweep = Sweep::Done;
-            if let Some(Role::Leads(lead)) = self.role() {
-                out.push(StrongOutput::Swept { lead: *lead });
-            } else {
-                let (tree, revision) = (self.published().clone(), self.revision());
-                out.push(Output::Published { tree, revision });
-            }
-        }
-        self.state.head.deadlines.sweep = sweep;
-    }
-
-    fn head_has_due(&self, time: Time) -> bool {
-        self.state.head.deadlines.has_due(time)
-    }
-
-    /// Returns the monotonic time in ms at which expiry processing is next due. `None`: nothing can expire, or this
-    /// process cannot write now.
-    pub(super) fn next_expiry_ms(&self) -> Option<u64> {
-        let deadlines = &self.state.head.deadlines;
-        let first_ms = deadlines.next_due_ms()?;
-        let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
-        let judges = self.role().is_none() || self.lead().is_some();
-        (judges && self.is_open() && !self.state.tickets.is_full()).then_some(due_ms)
-    }
-
-    pub(super) fn remove_expired(&mut self, now: Time, out: &mut Outputs) {
-        if self
-            .next_expiry_ms()
-            .is_none_or(|due_ms| due_ms > now.monotonic_ms)
-        {
-            return;
-        }
-        self.correct_dates(out);
-        let ticket = self.state.tickets.number();
-        let Head { bag, deadlines, .. } = &mut self.state.head;
-        // A process gives up its session before the timeout, so a grace period would only delay the next holder.
-        let has_grace = |id| !bag.node_by_id(id).is_some_and(is_session);
-        let mut expired_claims = BTreeMap::new();
-        let mut edits = Vec::new();
-        for (id, deadline) in deadlines.take_due(TICK_REMOVALS_MAX, ticket, has_grace) {
-            let Some(mut node) = bag.node_by_id(id) else {
-                continue;
-            };
-            // A lock goes with its last claim.
-            if deadline.ttl.is_held
-                && let Some(lock) = node
-                    .parent()
-                    .filter(|lock| is_claim(node) && is_bare_lock(*lock))
-            {
-                let count = expired_claims.entry(lock.id()).or_insert(0);
-                *count += 1;
-                if *count == lock.len() {
-                    node = lock;
-                }
-            }
-            edits.push(Edit::Remove { path: node.path() }.into());
-        }
-        if !edits.is_empty() {
-            self.state.checks.writer = CheckedWriter::Expiry;
-            self.conclude(now, Concluded::of(edits, "expired".to_owned()), out);
-            self.state.checks.writer = CheckedWriter::Trusted;
-        }
-    }
-
-    /// Checks the next batch of deadlines, and logs corrections for those whose stored times no longer match the clock.
-    fn correct_dates(&mut self, out: &mut Outputs) {
-        let deadlines = &mut self.state.head.deadlines;
-        if let Some(jump_ms) = deadlines.unreported_jump_ms.take() {
+    let caller = Caller::own(writer.state.config.node.clone());
+    for (edits, session, timeout_ms) in moves_of_sessions(&writer.state.head.bag) {
+        let extras = vec![holding(session, timeout_ms)];
+        if let Err(refusal) = execute_own(writer, now, &caller, edits, extras) {
             out.push(Output::Warning(format!(
-                "the clock has jumped by {:+} s: deadlines keep their remaining time",
-                jump_ms / 1_000
+                "cannot move a cluster session: {refusal}"
             )));
-        }
-        // Our clock may be the wrong one. Moving a stored expiry time earlier would then expire entries prematurely at
-        // a member that restarts.
-        let only_to_later = self.kind.strong().is_some();
-        if let Some(record) = deadlines.correct_dates(TICK_DATES_MAX, only_to_later) {
-            log_judged(&mut self.state, Record::Deadlines(record));
         }
     }
 }
 
-pub(super) fn time_to_live(head: &Head, now: Time, path: &Path<'_>) -> Answer {
+/// Starts expiry processing on a head that was read from the log. After a disk error, readers keep the tree that they
+/// have already seen, so `hides_overdue` is false.
+pub(crate) fn resume_expiry(
+    writer: &mut Writer<'_>,
+    now: Time,
+    hides_overdue: bool,
+    out: &mut Outputs,
+) {
+    if hides_overdue && head_has_due(writer.state, now) {
+        writer.state.head.deadlines.sweep = Sweep::Removing(now);
+    }
+    while head_has_due(writer.state, now) && next_expiry_ms(writer.state, writer.kind).is_some() {
+        remove_expired(writer, now, out);
+    }
+}
+
+/// Ends each stage of the [`Sweep`] that is complete.
+pub(crate) fn advance_sweep(state: &mut State, kind: &Kind, out: &mut Outputs) {
+    let mut sweep = state.head.deadlines.sweep;
+    if sweep == Sweep::Done || !state.is_open() {
+        return;
+    }
+    if matches!(sweep, Sweep::Removing(since) if !head_has_due(state, since)) {
+        sweep = Sweep::Committing(state.head.revision);
+    }
+    if matches!(sweep, Sweep::Committing(last) if last <= state.published.revision) {
+        sweep = Sweep::Done;
+        if let Some(Role::Leads(lead)) = kind.role() {
+            out.push(StrongOutput::Swept { lead: *lead });
+        } else {
+            let (tree, revision) = (state.published.tree.clone(), state.revision());
+            out.push(Output::Published { tree, revision });
+        }
+    }
+    state.head.deadlines.sweep = sweep;
+}
+
+fn head_has_due(state: &State, time: Time) -> bool {
+    state.head.deadlines.has_due(time)
+}
+
+/// Returns the monotonic time in ms at which expiry processing is next due. `None`: nothing can expire, or this
+/// process cannot write now.
+pub(crate) fn next_expiry_ms(state: &State, kind: &Kind) -> Option<u64> {
+    let deadlines = &state.head.deadlines;
+    let first_ms = deadlines.next_due_ms()?;
+    let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
+    let judges = kind.role().is_none() || kind.lead().is_some();
+    (judges && state.is_open() && !state.tickets.is_full()).then_some(due_ms)
+}
+
+pub(crate) fn remove_expired(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
+    if next_expiry_ms(writer.state, writer.kind).is_none_or(|due_ms| due_ms > now.monotonic_ms) {
+        return;
+    }
+    correct_dates(writer.state, writer.kind, out);
+    let ticket = writer.state.tickets.number();
+    let Head { bag, deadlines, .. } = &mut writer.state.head;
+    // A process gives up its session before the timeout, so a grace period would only delay the next holder.
+    let has_grace = |id| !bag.node_by_id(id).is_some_and(is_session);
+    let mut expired_claims = BTreeMap::new();
+    let mut edits = Vec::new();
+    for (id, deadline) in deadlines.take_due(TICK_REMOVALS_MAX, ticket, has_grace) {
+        let Some(mut node) = bag.node_by_id(id) else {
+            continue;
+        };
+        // A lock goes with its last claim.
+        if deadline.ttl.is_held
+            && let Some(lock) = node
+                .parent()
+                .filter(|lock| is_claim(node) && is_bare_lock(*lock))
+        {
+            let count = expired_claims.entry(lock.id()).or_insert(0);
+            *count += 1;
+            if *count == lock.len() {
+                node = lock;
+            }
+        }
+        edits.push(Edit::Remove { path: node.path() }.into());
+    }
+    if !edits.is_empty() {
+        writer.state.checks.writer = CheckedWriter::Expiry;
+        writer.conclude(now, Concluded::of(edits, "expired".to_owned()), out);
+        writer.state.checks.writer = CheckedWriter::Trusted;
+    }
+}
+
+/// Checks the next batch of deadlines, and logs corrections for those whose stored times no longer match the clock.
+fn correct_dates(state: &mut State, kind: &Kind, out: &mut Outputs) {
+    let deadlines = &mut state.head.deadlines;
+    if let Some(jump_ms) = deadlines.unreported_jump_ms.take() {
+        out.push(Output::Warning(format!(
+            "the clock has jumped by {:+} s: deadlines keep their remaining time",
+            jump_ms / 1_000
+        )));
+    }
+    // Our clock may be the wrong one. Moving a stored expiry time earlier would then expire entries prematurely at
+    // a member that restarts.
+    let only_to_later = kind.strong().is_some();
+    if let Some(record) = deadlines.correct_dates(TICK_DATES_MAX, only_to_later) {
+        log_judged(state, Record::Deadlines(record));
+    }
+}
+
+pub(crate) fn time_to_live(head: &Head, now: Time, path: &Path<'_>) -> Answer {
     // An item of a list of scalars gets a bag node only with its first TTL.
     if dhlrs_bag::marks::scalar_at(&head.bag, path).is_some() {
         return Ok(Reply::TimeToLive(None));
@@ -202,7 +180,7 @@ pub(super) fn time_to_live(head: &Head, now: Time, path: &Path<'_>) -> Answer {
 }
 
 /// Lists one page of the expiring bag nodes at, below and above `top`, in the order of their ids.
-pub(super) fn expiring_paths(
+pub(crate) fn expiring_paths(
     head: &Head,
     top: &Path<'_>,
     only_held: bool,

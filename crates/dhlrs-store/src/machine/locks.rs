@@ -4,189 +4,194 @@
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::Path;
+use dhlrs_store_core::port::Outputs;
+use dhlrs_store_core::request::Caller;
+use dhlrs_store_core::serving::locks::{Ask, Woken};
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::state::head::Head;
 use dhlrs_wire::{Answer, Extra, Intent, LockRequest, Refusal, RefusalKind, Reply, Ttl};
 
 use crate::kinds::Kind;
 use crate::kinds::cluster_layout::{is_bare_lock, is_claim, is_session_claim};
 use crate::kinds::strong::Strong;
-use crate::machine::Store;
-use crate::port::Outputs;
-use crate::request::Caller;
-use crate::serving::locks::{Ask, Woken};
-use crate::state::head::Head;
+use crate::machine::attributions::{begin_attribution, end_attribution};
+use crate::machine::expiry::remove_expired;
+use crate::machine::writing::Writer;
 
 /// The maximum TTL of a waiter's claim, in ms. A waiter that dies silently delays the next one for up to this time.
 const ABSENCE_MS_MAX: u64 = 10_000;
 /// The time in ms for which a claim outlasts the connection of its waiter, which may return through another member.
 const RETURN_MS_MAX: u64 = 2_000;
 
-impl Store {
-    /// Returns the number of open requests for locks. `O(locks with waiters)`.
-    #[must_use]
-    pub fn lock_waiters(&self) -> u64 {
-        self.serving.locks.len() as u64
+pub(crate) fn ask_for_lock(writer: &mut Writer<'_>, now: Time, ask: Ask, out: &mut Outputs) {
+    if let Some(refusal) = lock_outage(writer.state, writer.kind) {
+        return ask.refuse(refusal, out);
     }
-
-    pub(super) fn ask_for_lock(&mut self, now: Time, ask: Ask, out: &mut Outputs) {
-        if let Some(refusal) = self.lock_outage() {
-            return ask.refuse(refusal, out);
-        }
-        if !self.state.takes_more(ask.id, out) {
-            return;
-        }
-        if let Some(earlier) = self.serving.locks.take(&ask.request) {
-            earlier.refuse(earlier.request.busy(), out);
-        }
-        let result = match self.must_wait(&ask.request) {
-            Ok(false) => self.grant(now, &ask, out),
-            Ok(true) => match self.keep_in_queue(now, &ask, out) {
-                Ok(()) => return self.serving.locks.park(now.monotonic_ms, ask),
-                Err(refusal) => Err(refusal),
-            },
+    if !writer.state.takes_more(ask.id, out) {
+        return;
+    }
+    if let Some(earlier) = writer.serving.locks.take(&ask.request) {
+        earlier.refuse(earlier.request.busy(), out);
+    }
+    let result = match must_wait(writer.state, writer.kind, &ask.request) {
+        Ok(false) => grant(writer, now, &ask, out),
+        Ok(true) => match keep_in_queue(writer, now, &ask, out) {
+            Ok(()) => return writer.serving.locks.park(now.monotonic_ms, ask),
             Err(refusal) => Err(refusal),
-        };
-        self.state.tickets.answer(ask.id, result);
-    }
+        },
+        Err(refusal) => Err(refusal),
+    };
+    writer.state.tickets.answer(ask.id, result);
+}
 
-    /// Answers the open requests whose turn has come or whose time is up, if the open commit group has room. So a
-    /// grant shares the commit group of the write that has freed the lock.
-    pub(super) fn hand_over_locks(&mut self, now: Time, out: &mut Outputs) {
-        if self.serving.locks.is_empty() || self.state.tickets.is_full() {
-            return;
-        }
-        if let Some(refusal) = self.lock_outage() {
-            return self.serving.locks.refuse_all(&refusal, out);
-        }
-        // A waiter whose wait has ended must not find its own claim afterwards.
-        if !self.state.checkpoint.is_stopping {
-            self.remove_expired(now, out);
-        }
-        let Head { bag, revision, .. } = &self.state.head;
-        for woken in self.serving.locks.wake(now.monotonic_ms, bag, *revision) {
-            match woken {
-                Woken::Holds(ask) => {
-                    let result = self.grant(now, &ask, out);
-                    self.state.tickets.answer(ask.id, result);
-                }
-                Woken::Waits(ask) => self.state.tickets.answer(ask.id, Err(ask.request.busy())),
-                Woken::Cancelled(ask) => {
-                    if claim_left_ms(&self.state.head, &ask.request) > Some(RETURN_MS_MAX) {
-                        // If this write fails, the claim only expires later.
-                        let _ = self.write_claim(now, &ask, RETURN_MS_MAX, out);
-                    }
+/// Answers the open requests whose turn has come or whose time is up, if the open commit group has room. So a
+/// grant shares the commit group of the write that has freed the lock.
+pub(crate) fn hand_over_locks(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
+    if writer.serving.locks.is_empty() || writer.state.tickets.is_full() {
+        return;
+    }
+    if let Some(refusal) = lock_outage(writer.state, writer.kind) {
+        return writer.serving.locks.refuse_all(&refusal, out);
+    }
+    // A waiter whose wait has ended must not find its own claim afterwards.
+    if !writer.state.checkpoint.is_stopping {
+        remove_expired(writer, now, out);
+    }
+    let Head { bag, revision, .. } = &writer.state.head;
+    for woken in writer.serving.locks.wake(now.monotonic_ms, bag, *revision) {
+        match woken {
+            Woken::Holds(ask) => {
+                let result = grant(writer, now, &ask, out);
+                writer.state.tickets.answer(ask.id, result);
+            }
+            Woken::Waits(ask) => writer.state.tickets.answer(ask.id, Err(ask.request.busy())),
+            Woken::Cancelled(ask) => {
+                if claim_left_ms(&writer.state.head, &ask.request) > Some(RETURN_MS_MAX) {
+                    // If this write fails, the claim only expires later.
+                    let _ = write_claim(writer, now, &ask, RETURN_MS_MAX, out);
                 }
             }
         }
     }
+}
 
-    /// Executes a transaction that the store itself has composed.
-    pub(super) fn execute_own(
-        &mut self,
-        now: Time,
-        caller: &Caller,
-        edits: Vec<GuardedEdit>,
-        extras: Vec<Extra>,
-    ) -> Answer {
-        let intent = Intent {
-            msg_id: MsgId {
-                session: [0; 16],
-                counter: 0,
-            },
-            edits,
-            atomic: true,
-            incarnation: None,
-            reason: None,
-            stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
-            cause: Vec::new(),
-            emitted: Vec::new(),
-            extras,
-        };
-        self.execute(now, caller, &intent, None)
-    }
+/// Executes a transaction that the store itself has composed.
+pub(crate) fn execute_own(
+    writer: &mut Writer<'_>,
+    now: Time,
+    caller: &Caller,
+    edits: Vec<GuardedEdit>,
+    extras: Vec<Extra>,
+) -> Answer {
+    let intent = Intent {
+        msg_id: MsgId {
+            session: [0; 16],
+            counter: 0,
+        },
+        edits,
+        atomic: true,
+        incarnation: None,
+        reason: None,
+        stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
+        cause: Vec::new(),
+        emitted: Vec::new(),
+        extras,
+    };
+    writer.execute(now, caller, &intent, None)
+}
 
-    /// Returns the reason why this member cannot grant locks. `None`: this member is the leader, or the store is not
-    /// strong.
-    fn lock_outage(&self) -> Option<Refusal> {
-        (self.role().is_some() && self.lead().is_none()).then(|| Strong::not_leading(&self.state))
-    }
+/// Returns the reason why this member cannot grant locks. `None`: this member is the leader, or the store is not
+/// strong.
+fn lock_outage(state: &State, kind: &Kind) -> Option<Refusal> {
+    (kind.role().is_some() && kind.lead().is_none()).then(|| Strong::not_leading(state))
+}
 
-    /// Whether another claim holds the lock.
-    fn must_wait(&self, request: &LockRequest) -> Result<bool, Refusal> {
-        let (head, path) = (&self.state.head, &request.path);
-        request.holder()?;
-        // The other kinds refuse the write, each with its own reason.
-        if !matches!(self.kind, Kind::Owned | Kind::Strong(_)) {
-            return Ok(false);
-        }
-        let mut around =
-            (1..path.depth()).filter_map(|depth| head.bag.stored_node(&path.head(depth)));
-        if let Some(outer) = around.find(|bag| holder_of(head, *bag).is_some()) {
-            let message = format!(
-                "{path} cannot be a lock, because it is inside the lock {}",
-                outer.path()
-            );
-            return Err(Refusal::new(RefusalKind::Invalid, message));
-        }
-        match head.bag.stored_node(path) {
-            Some(lock) if let Some(holder) = holder_of(head, lock) => {
-                Ok(holder.label().as_str() != request.label)
-            }
-            Some(lock) if !lock.is_empty() || !is_bare_lock(lock) => Err(request.occupied()),
-            _ => Ok(false),
-        }
+/// Whether another claim holds the lock.
+fn must_wait(state: &State, kind: &Kind, request: &LockRequest) -> Result<bool, Refusal> {
+    let (head, path) = (&state.head, &request.path);
+    request.holder()?;
+    // The other kinds refuse the write, each with its own reason.
+    if !matches!(kind, Kind::Owned | Kind::Strong(_)) {
+        return Ok(false);
     }
+    let mut around = (1..path.depth()).filter_map(|depth| head.bag.stored_node(&path.head(depth)));
+    if let Some(outer) = around.find(|bag| holder_of(head, *bag).is_some()) {
+        let message = format!(
+            "{path} cannot be a lock, because it is inside the lock {}",
+            outer.path()
+        );
+        return Err(Refusal::new(RefusalKind::Invalid, message));
+    }
+    match head.bag.stored_node(path) {
+        Some(lock) if let Some(holder) = holder_of(head, lock) => {
+            Ok(holder.label().as_str() != request.label)
+        }
+        Some(lock) if !lock.is_empty() || !is_bare_lock(lock) => Err(request.occupied()),
+        _ => Ok(false),
+    }
+}
 
-    /// Writes or renews the claim of a waiter. `Ok`: the request is to stay open.
-    fn keep_in_queue(&mut self, now: Time, ask: &Ask, out: &mut Outputs) -> Result<(), Refusal> {
-        let request = &ask.request;
-        if request.wait_ms == 0 {
-            return Err(request.busy());
-        }
-        let head = &self.state.head;
-        self.serving.locks.check_room(&head.bag, request)?;
-        let left_ms = claim_left_ms(head, request);
-        let life_ms = request.ttl_ms.min(ABSENCE_MS_MAX);
-        // A claim ends with its wait. Until then, only some of the requests cost a log record.
-        if request.wait_ms <= life_ms || left_ms < Some(life_ms * 3 / 4) {
-            self.write_claim(now, ask, life_ms.min(request.wait_ms), out)?;
-        }
-        // A new waiter gets an answer at once, so that it knows that it has reached the store.
-        left_ms.map(drop).ok_or_else(|| request.busy())
+/// Writes or renews the claim of a waiter. `Ok`: the request is to stay open.
+fn keep_in_queue(
+    writer: &mut Writer<'_>,
+    now: Time,
+    ask: &Ask,
+    out: &mut Outputs,
+) -> Result<(), Refusal> {
+    let request = &ask.request;
+    if request.wait_ms == 0 {
+        return Err(request.busy());
     }
+    let head = &writer.state.head;
+    writer.serving.locks.check_room(&head.bag, request)?;
+    let left_ms = claim_left_ms(head, request);
+    let life_ms = request.ttl_ms.min(ABSENCE_MS_MAX);
+    // A claim ends with its wait. Until then, only some of the requests cost a log record.
+    if request.wait_ms <= life_ms || left_ms < Some(life_ms * 3 / 4) {
+        write_claim(writer, now, ask, life_ms.min(request.wait_ms), out)?;
+    }
+    // A new waiter gets an answer at once, so that it knows that it has reached the store.
+    left_ms.map(drop).ok_or_else(|| request.busy())
+}
 
-    /// Gives the first claim its full TTL. Each grant logs a record, so a deposed leader cannot answer.
-    fn grant(&mut self, now: Time, ask: &Ask, out: &mut Outputs) -> Answer {
-        let mut reply = self.write_claim(now, ask, ask.request.ttl_ms, out)?;
-        self.state.tickets.require_sync();
-        let claim = self.state.head.bag.stored_node(&ask.request.holder()?);
-        if let (Reply::Written(written), Some(claim)) = (&mut reply, claim) {
-            written.revision.number = claim.revision();
-        }
-        Ok(reply)
+/// Gives the first claim its full TTL. Each grant logs a record, so a deposed leader cannot answer.
+fn grant(writer: &mut Writer<'_>, now: Time, ask: &Ask, out: &mut Outputs) -> Answer {
+    let mut reply = write_claim(writer, now, ask, ask.request.ttl_ms, out)?;
+    writer.state.tickets.require_sync();
+    let claim = writer.state.head.bag.stored_node(&ask.request.holder()?);
+    if let (Reply::Written(written), Some(claim)) = (&mut reply, claim) {
+        written.revision.number = claim.revision();
     }
+    Ok(reply)
+}
 
-    /// Sets the TTL of a claim, and appends the claim if it is missing.
-    fn write_claim(&mut self, now: Time, ask: &Ask, ttl_ms: u64, out: &mut Outputs) -> Answer {
-        let (head, request) = (&self.state.head, &ask.request);
-        let claim = request.holder()?;
-        let mut edits = Vec::new();
-        if head.bag.stored_node(&claim).is_none() {
-            edits.push(Edit::set(claim.clone(), request.name.as_str()).into());
-        }
-        let lock = head.bag.stored_node(&request.path);
-        let mut extras = lock.map_or_default(|lock| moving_deadline_to_holder(head, lock));
-        extras.push(holding(claim, ttl_ms));
-        let writer = self.begin_attribution(ask.principal.clone(), None);
-        let result = self.execute_own(now, &ask.caller, edits, extras);
-        self.end_attribution(writer);
-        self.resolving().reset_missing(out);
-        result
+/// Sets the TTL of a claim, and appends the claim if it is missing.
+fn write_claim(
+    writer: &mut Writer<'_>,
+    now: Time,
+    ask: &Ask,
+    ttl_ms: u64,
+    out: &mut Outputs,
+) -> Answer {
+    let (head, request) = (&writer.state.head, &ask.request);
+    let claim = request.holder()?;
+    let mut edits = Vec::new();
+    if head.bag.stored_node(&claim).is_none() {
+        edits.push(Edit::set(claim.clone(), request.name.as_str()).into());
     }
+    let lock = head.bag.stored_node(&request.path);
+    let mut extras = lock.map_or_default(|lock| moving_deadline_to_holder(head, lock));
+    extras.push(holding(claim, ttl_ms));
+    let origin = begin_attribution(writer.state, writer.kind, ask.principal.clone(), None);
+    let result = execute_own(writer, now, &ask.caller, edits, extras);
+    end_attribution(writer.state, writer.kind, origin);
+    writer.resolving().reset_missing(out);
+    result
 }
 
 /// Returns the write that a renewal or a release means. Both name the lock, and have a claim as their precondition, but
 /// they must leave the other claims alone. `None`: the intent is another write.
-pub(super) fn aimed_at_claim(head: &Head, given: &Intent) -> Option<Intent> {
+pub(crate) fn aimed_at_claim(head: &Head, given: &Intent) -> Option<Intent> {
     let (index, claim) =
         given
             .extras
@@ -236,7 +241,7 @@ pub(super) fn aimed_at_claim(head: &Head, given: &Intent) -> Option<Intent> {
 }
 
 /// Returns the claim that holds a lock. `None`: the bag node is a free lock, or other data.
-pub(super) fn holder_of<'a>(head: &Head, lock: BagNode<'a>) -> Option<BagNode<'a>> {
+pub(crate) fn holder_of<'a>(head: &Head, lock: BagNode<'a>) -> Option<BagNode<'a>> {
     let expires = |node: BagNode<'_>| head.deadlines.get(node.id()).is_some();
     let first = lock.child_at(0).filter(|first| is_claim(*first))?;
     (is_session_claim(first) || expires(first) || expires(lock)).then_some(first)
@@ -263,7 +268,7 @@ fn claim_left_ms(head: &Head, request: &LockRequest) -> Option<u64> {
     Some(due_ms.saturating_sub(head.deadlines.now.monotonic_ms))
 }
 
-pub(super) const fn holding(path: Path<'static>, ms: u64) -> Extra {
+pub(crate) const fn holding(path: Path<'static>, ms: u64) -> Extra {
     let ttl = Some(Ttl { ms, is_held: true });
     Extra::Expire { path, ttl }
 }

@@ -2,16 +2,19 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
+use dhlrs_store_core::planted::MirrorFault;
+use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::request::{Caller, RequestId};
+use dhlrs_store_core::serving::questions::{Question, RegionRows};
+use dhlrs_store_core::state::State;
 use dhlrs_wire::{ChangesAnswer, Incarnation, Refusal, RefusalKind, Reply, Revision, WritePurpose};
 
 use crate::kinds::Kind;
-use crate::kinds::ruled::has_stopped_rule;
 use crate::kinds::strong::read_barrier::Held;
-use crate::machine::Store;
-use crate::planted::MirrorFault;
-use crate::port::{Output, Outputs};
-use crate::request::{Caller, RequestId};
-use crate::serving::questions::{Question, RegionRows};
+use crate::machine::upstream::Upstreams;
+use crate::serving::Serving;
+#[cfg(feature = "rules")]
+use dhlrs_store_rules::has_stopped_rule;
 
 /// The changes that answer a poll.
 struct Changed {
@@ -21,8 +24,19 @@ struct Changed {
     is_restore: bool,
 }
 
-impl Store {
-    pub(super) fn take_question(
+/// Answers polls from the published tree, or keeps them until it changes.
+pub(crate) struct Polls<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) serving: &'a mut Serving,
+    pub(crate) kind: &'a mut Kind,
+}
+
+impl Polls<'_> {
+    const fn upstreams(&self) -> Upstreams<'_> {
+        Upstreams::new(self.state, self.serving, self.kind)
+    }
+
+    pub(crate) fn take_question(
         &mut self,
         now: Time,
         id: RequestId,
@@ -44,7 +58,7 @@ impl Store {
                 format!("the store has reached its limit of {watches_max} watches and mirrors");
             return out.push(refuse(RefusalKind::Overloaded, message));
         }
-        self.warn_of_derived(Some(&path), out);
+        self.serving.warn_of_derived(Some(&path), out);
         self.serving.questions.is_polled = true;
         let mut question = Question {
             caller,
@@ -59,12 +73,12 @@ impl Store {
         {
             return self.end_wait(now, id, question, out);
         }
-        question.since = Some(self.revision());
+        question.since = Some(self.state.revision());
         self.serving.questions.waiting.insert(id, question);
     }
 
     /// Answers the polls that have waited for long enough.
-    pub(super) fn end_due_waits(&mut self, now: Time, out: &mut Outputs) {
+    pub(crate) fn end_due_waits(&mut self, now: Time, out: &mut Outputs) {
         while (self.serving.questions.next_deadline_ms()).is_some_and(|at| at <= now.monotonic_ms)
             && let Some((id, question)) = self.serving.questions.waiting.pop_first()
         {
@@ -73,7 +87,7 @@ impl Store {
     }
 
     /// Answers a mirror's poll. A strong store first confirms that it has all committed writes.
-    pub(super) fn end_wait(
+    pub(crate) fn end_wait(
         &mut self,
         now: Time,
         id: RequestId,
@@ -89,14 +103,14 @@ impl Store {
         }
     }
 
-    pub(super) fn answer_question(
+    pub(crate) fn answer_question(
         &mut self,
         now: Time,
         id: RequestId,
         (question, held_ms): (Question, u64),
         out: &mut Outputs,
     ) {
-        let mirrors = self.mirrors_behind(&question.path);
+        let mirrors = self.upstreams().mirrors_behind(&question.path);
         if let Some(why) = self.why_no_answer(now, &question) {
             let reply = Reply::NoChangesYet { why, mirrors };
             return out.push(Output::Answer {
@@ -112,16 +126,17 @@ impl Store {
         let answer = ChangesAnswer {
             revision: Revision {
                 number,
-                ..self.revision()
+                ..self.state.revision()
             },
             has_more: number < published.revision,
             is_restore: changed.as_ref().is_some_and(|own| own.is_restore),
             origin: self.origin(),
             is_strong: self.kind.strong().is_some(),
-            is_refilled: self.is_refilled(now, &question.path),
+            is_refilled: self.upstreams().is_refilled(now, &question.path),
             is_full: changed.is_none(),
             held_ms,
             age_ms: self
+                .upstreams()
                 .up_to_date_at(&question.path)
                 .map_or(0, |time| time.age_ms(now)),
             mirrors,
@@ -184,37 +199,43 @@ impl Store {
             .then(|| head.lineage.origin.unwrap_or(head.incarnation()))
     }
 
-    /// Lets a mirror follow the store that has replaced its source.
-    pub(super) fn accept_source(&mut self, id: RequestId, out: &mut Outputs) {
-        let Kind::Mirror(mirror) = &mut self.kind else {
-            let message = format!("store {} is not a mirror", self.state.config.name);
-            let result = Err(Refusal::new(RefusalKind::Invalid, message));
-            return out.push(Output::Answer { id, result });
-        };
-        if self.state.takes_more(id, out) {
-            let result = if mirror.accept_source(&mut self.state) {
-                Ok(Reply::Done)
-            } else {
-                let message = "there is nothing to accept: no other store has answered in place of the mirror's source";
-                Err(Refusal::new(RefusalKind::Invalid, message))
-            };
-            self.state.tickets.answer(id, result);
-        }
-    }
-
     /// Returns why a mirror must not copy the published tree, or `None` if copying is allowed.
     fn why_no_answer(&self, now: Time, question: &Question) -> Option<String> {
         let address = &self.state.address;
-        let why = match &self.kind {
-            _ if !self.is_open() => return Some(self.state.why_unavailable()),
-            Kind::Mirror(_) if !self.is_complete() => "is a mirror without a complete copy",
-            Kind::Ruled(_) if !self.is_complete() => "has rules that have not started yet",
-            Kind::Strong(_) if !self.is_complete() => "waits for its first members",
+        let why = match &*self.kind {
+            _ if !self.state.is_open() => return Some(self.state.why_unavailable()),
+            Kind::Mirror(_) if !self.kind.is_complete(self.state) => {
+                "is a mirror without a complete copy"
+            }
+            #[cfg(feature = "rules")]
+            Kind::Ruled(_) if !self.kind.is_complete(self.state) => {
+                "has rules that have not started yet"
+            }
+            Kind::Strong(_) if !self.kind.is_complete(self.state) => "waits for its first members",
+            #[cfg(feature = "rules")]
             Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
             }
-            _ => &self.why_not_current(now, question)?,
+            _ => &self.upstreams().why_not_current(now, question)?,
         };
         Some(format!("{address} {why}"))
+    }
+}
+
+/// Lets a mirror follow the store that has replaced its source.
+pub(crate) fn accept_source(state: &mut State, kind: &mut Kind, id: RequestId, out: &mut Outputs) {
+    let Kind::Mirror(mirror) = &mut *kind else {
+        let message = format!("store {} is not a mirror", state.config.name);
+        let result = Err(Refusal::new(RefusalKind::Invalid, message));
+        return out.push(Output::Answer { id, result });
+    };
+    if state.takes_more(id, out) {
+        let result = if mirror.accept_source(state) {
+            Ok(Reply::Done)
+        } else {
+            let message = "there is nothing to accept: no other store has answered in place of the mirror's source";
+            Err(Refusal::new(RefusalKind::Invalid, message))
+        };
+        state.tickets.answer(id, result);
     }
 }

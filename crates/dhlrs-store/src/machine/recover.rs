@@ -2,88 +2,88 @@
 //! and refilled from the log.
 
 use dhlrs_clock::Time;
+use dhlrs_store_core::durable::checkpoint::Schedule;
+use dhlrs_store_core::durable::record::Record;
+use dhlrs_store_core::durable::watches::SavedWatches;
+use dhlrs_store_core::error::{StoreError, StoreErrorKind};
+use dhlrs_store_core::port::strong::StrongOutput;
+use dhlrs_store_core::port::{Output, Outputs, Recovered};
+use dhlrs_store_core::serving::derived_values::derive_again;
+use dhlrs_store_core::serving::readers::Backlog;
+use dhlrs_store_core::state::{Phase, State};
 
-use crate::durable::checkpoint::Schedule;
-use crate::durable::record::Record;
-use crate::durable::watches::SavedWatches;
-use crate::error::StoreError;
 use crate::kinds::Kind;
-use crate::kinds::image::{ImageReader, Restored};
-use crate::kinds::ruled::Ruled;
-use crate::machine::Store;
-use crate::port::strong::StrongOutput;
-use crate::port::{Output, Outputs, Recovered};
+use crate::kinds::restore::{ImageReader, Restored};
+use crate::machine::checks::require_kind_with_checks;
+use crate::machine::deferred_sync::begin_after_power_cut;
+use crate::machine::expiry::resume_expiry;
+use crate::machine::sources::show;
+use crate::machine::writing::Writer;
 use crate::serving::Serving;
-use crate::serving::derived_values::derive_again;
-use crate::serving::readers::Backlog;
-use crate::state::{Phase, State};
-use crate::write::commit::Committer;
+#[cfg(feature = "rules")]
+use dhlrs_store_rules::Ruled;
 
 /// The state of one pass over the log.
 #[derive(Debug, Default)]
-pub(super) struct Recovery {
+pub(crate) struct Recovery {
     reader: ImageReader,
     /// Whether a part of the log was invalid. If so, the rest of this pass is skipped.
     is_broken: bool,
     /// Whether the head that is being rebuilt includes the derived values already.
     derives: bool,
+    /// Whether the last pass has found a kind of store that this build lacks.
+    pub(crate) lacks_feature: bool,
 }
 
-impl Store {
-    /// Whether the log matches the configured authority, name, root key and checks. If not, the store does not open.
-    #[must_use]
-    pub fn is_as_asked(&self) -> bool {
-        self.kind.check(&self.state, &self.setup).is_ok() && self.require_kind_with_checks().is_ok()
-    }
-
-    /// Closes the store for writes until its log has been read again.
-    pub(super) fn fence(&mut self, why: String, out: &mut Outputs) {
-        if self.kind.strong().is_some() {
-            out.push(StrongOutput::Failed(why.clone()));
-        }
-        *self.recovery = Recovery::default();
-        self.serving
-            .readers
-            .states
-            .drop_unpublished(self.state.published.revision);
-        self.state.fence(why, out);
-    }
-
-    pub(super) fn recovered(&mut self, now: Time, chunk: Recovered, last: bool, out: &mut Outputs) {
-        if self.is_open() {
+impl Recovery {
+    pub(crate) fn recovered(
+        &mut self,
+        writer: &mut Writer<'_>,
+        now: Time,
+        chunk: Recovered,
+        last: bool,
+        out: &mut Outputs,
+    ) {
+        if writer.state.is_open() {
             return;
         }
-        if self.recovery.is_broken {
+        if self.is_broken {
             // After an invalid part, the rest of this pass is skipped. The next attempt begins after the pass has
             // ended.
-            self.recovery.is_broken = !last;
+            self.is_broken = !last;
             return;
         }
-        self.recovery.reader.note_time(now);
+        self.reader.note_time(now);
         let read = match chunk {
             Recovered::Image(chunk) => {
-                if !self.state.was_open {
-                    self.state.checkpoint.image_bytes.add(chunk.len());
-                    self.recovery.reader.wants_watches = true;
+                if !writer.state.was_open {
+                    writer.state.checkpoint.image_bytes.add(chunk.len());
+                    self.reader.wants_watches = true;
                 }
-                self.recovery.reader.push(&chunk)
+                self.reader.push(&chunk)
             }
-            Recovered::Records(records) => self.take_records(records),
+            Recovered::Records(records) => self.take_records(writer.state, writer.serving, records),
         };
-        let read = read.and_then(|()| if last { self.open(now, out) } else { Ok(()) });
+        let read = read.and_then(|()| {
+            if last {
+                self.open(writer, now, out)
+            } else {
+                Ok(())
+            }
+        });
         if let Err(error) = read {
-            self.give_up_reading(&error, last, out);
+            self.give_up_reading(writer.state, writer.serving, &error, last, out);
         }
     }
 
     /// Records that a routine checkpoint covers the records that were read so far. Without this, each start would write another
     /// checkpoint, and a node that restarts often would never prune.
-    pub(super) fn found_checkpoint(&mut self) {
-        let Some(Restored { head, kind }) = &self.recovery.reader.restored else {
+    pub(crate) fn found_checkpoint(&mut self, state: &mut State, serving: &mut Serving) {
+        let Some(Restored { head, kind }) = &self.reader.restored else {
             return;
         };
-        self.serving.forwards.cut_at(head.revision);
-        self.state.checkpoint.schedule = Schedule {
+        serving.forwards.cut_at(head.revision);
+        state.checkpoint.schedule = Schedule {
             history_bytes: kind.history_bytes(),
             newest: Some(head.revision),
             ..Schedule::default()
@@ -92,11 +92,15 @@ impl Store {
 
     /// Commits a part of the log. At the first opening, its changes fill the replay window, and no subscriber is
     /// notified. After the store was fenced, subscribers are notified of the changes that are not published yet.
-    fn take_records(&mut self, records: Vec<Vec<u8>>) -> Result<(), StoreError> {
-        let (state, serving) = (&mut self.state, &mut self.serving);
+    fn take_records(
+        &mut self,
+        state: &mut State,
+        serving: &mut Serving,
+        records: Vec<Vec<u8>>,
+    ) -> Result<(), StoreError> {
         let Recovery {
             reader, derives, ..
-        } = &mut *self.recovery;
+        } = self;
         let Restored { head, kind } = restored(reader, state, serving)?;
         let is_unpublished = |revision| state.was_open && revision > state.published.revision;
         for bytes in records {
@@ -115,6 +119,7 @@ impl Store {
                 state.tickets.tell(batch);
             }
             // This record begins the next step, so the previous step is complete.
+            #[cfg(feature = "rules")]
             if let (Record::RulesRead(next), false) = (&record, state.was_open)
                 && let Some(progress) = kind.rules().and_then(Ruled::progress)
                 && serving.readers.may_be_read
@@ -127,7 +132,7 @@ impl Store {
             if let (Record::Raised { revision }, false) = (&record, state.was_open) {
                 serving.watches.begin_history(head.revision.max(*revision));
             }
-            let mut committer = Committer::new(serving);
+            let mut committer = serving.committer();
             committer.derivations.take_if(|_| !*derives);
             let makes_replica = matches!(record, Record::Replica { .. });
             let batch = committer.commit(head, kind, &state.config, record)?;
@@ -156,50 +161,55 @@ impl Store {
     }
 
     /// Takes over the state that was read, and opens the store.
-    fn open(&mut self, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
+    fn open(
+        &mut self,
+        writer: &mut Writer<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Result<(), StoreError> {
         let Recovery {
             mut reader,
             derives,
             ..
-        } = std::mem::take(&mut *self.recovery);
-        let read = restored(&mut reader, &mut self.state, &mut self.serving)?;
+        } = std::mem::take(self);
+        let read = restored(&mut reader, writer.state, writer.serving)?;
         let Restored { head, kind } = std::mem::take(read);
-        let hides_overdue = !self.state.was_open || self.has_overdue();
-        self.state.head = head;
-        self.state.head.deadlines.note_time(now);
-        self.state.head.deadlines.begin_grace(now);
-        self.kind.take_up(kind);
-        self.kind.check(&self.state, &self.setup)?;
-        self.require_kind_with_checks()?;
+        let hides_overdue = !writer.state.was_open || writer.state.has_overdue();
+        writer.state.head = head;
+        writer.state.head.deadlines.note_time(now);
+        writer.state.head.deadlines.begin_grace(now);
+        writer.kind.take_up(kind);
+        writer.kind.check(writer.state, writer.setup)?;
+        require_kind_with_checks(writer.state, writer.kind, writer.setup)?;
 
-        let first_time = !std::mem::replace(&mut self.state.was_open, true);
-        self.state.phase = Phase::Open;
-        self.state.emitted.take_back(self.state.head.revision);
-        self.resolving().forget_resolved(now, out);
-        let is_new = self.state.head.incarnation.is_none();
+        let first_time = !std::mem::replace(&mut writer.state.was_open, true);
+        writer.state.phase = Phase::Open;
+        writer.state.emitted.take_back(writer.state.head.revision);
+        writer.resolving().forget_resolved(now, out);
+        let is_new = writer.state.head.incarnation.is_none();
         if is_new {
-            self.opened_for_the_first_time();
+            opened_for_the_first_time(writer);
         }
-        if self.state.config.restored {
-            self.begin_after_backup(now, is_new, out);
-        } else if self.state.follows_power_cut {
-            self.begin_after_power_cut(out);
+        if writer.state.config.restored {
+            begin_after_backup(writer, now, is_new, out);
+        } else if writer.state.follows_power_cut {
+            begin_after_power_cut(writer.state, writer.kind, out);
         }
-        if self.state.begins != self.state.head.incarnation {
-            self.state.head.plan_successor(&mut self.state.names);
+        if writer.state.begins != writer.state.head.incarnation {
+            writer.state.head.plan_successor(&mut writer.state.names);
         }
         // The driver has synced every record that it has read. The records written while opening are synced immediately
         // too.
-        self.state.tickets.unsynced = None;
-        self.state.tickets.require_sync();
-        let (state, serving) = (&mut self.state, &mut self.serving);
+        writer.state.tickets.unsynced = None;
+        writer.state.tickets.require_sync();
+        let (state, serving) = (&mut *writer.state, &mut *writer.serving);
         if first_time {
             serving.derivations.show_all(&mut state.head.bag);
             // These records were on disk before they were handed over, so the tree can be published at once.
             state.published.tree = state.head.bag.snapshot();
             state.published.revision = state.head.revision;
             serving.searches.rebuild(&state.published.tree);
-            let tree = match self.kind.mirror() {
+            let tree = match writer.kind.mirror() {
                 Some(mirror) if !mirror.standing().is_complete => dhlrs_bag::Bag::new().snapshot(),
                 _ => state.published.tree.clone(),
             };
@@ -216,52 +226,83 @@ impl Store {
                 state.tickets.tell(batch);
             }
         }
-        self.with_kind(|kind, cx| kind.opened(cx, now, out));
-        self.forwarding().begin_forwards(now, first_time, out);
-        self.warn_of_derived(None, out);
-        self.show(Vec::new(), out);
-        self.resume_expiry(now, hides_overdue, out);
+        writer.with_kind(|kind, cx| kind.opened(cx, now, out));
+        writer.forwarding().begin_forwards(now, first_time, out);
+        writer.serving.warn_of_derived(None, out);
+        show(writer.state, writer.serving, writer.kind, Vec::new(), out);
+        resume_expiry(writer, now, hides_overdue, out);
         Ok(())
     }
 
-    /// Begins a new incarnation, unless the log has it already.
-    fn begin_after_backup(&mut self, now: Time, is_new: bool, out: &mut Outputs) {
-        let state = &mut self.state;
-        let incarnation = state.new_incarnation();
-        // Until the new incarnation is on disk, the log has the backup's incarnation.
-        let is_backup = state.head.incarnation != Some(incarnation);
-        if is_backup {
-            state.log_and_replay(Record::Incarnation(incarnation));
-            self.serving.watches.begin_history(state.head.revision);
-        }
-        // The lost revisions were used as fencing tokens. No store produces a revision every microsecond, so the
-        // current time in microseconds exceeds all of them.
-        if (is_new || is_backup) && matches!(self.kind, Kind::Owned) {
-            // Readers may have seen the number even if a failed sync has lost its record.
-            let now_us = now.wall_ms.saturating_mul(1_000);
-            let revision = *state.raised_revision.get_or_insert(now_us);
-            state.log_and_replay(Record::Raised { revision });
-            self.serving.watches.begin_history(state.head.revision);
-        }
-        // If the log is new, the root key may have been moved to this node without the control log that it has signed.
-        if is_new || is_backup {
-            self.with_kind(|kind, cx| kind.restored(cx, now, out));
-        }
-    }
-
-    fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Outputs) {
-        *self.recovery = Recovery {
+    fn give_up_reading(
+        &mut self,
+        state: &mut State,
+        serving: &mut Serving,
+        error: &StoreError,
+        last: bool,
+        out: &mut Outputs,
+    ) {
+        *self = Recovery {
             is_broken: !last,
+            lacks_feature: error.kind() == StoreErrorKind::Feature,
             ..Recovery::default()
         };
         let why = error.to_string();
-        self.state.phase = Phase::Fenced { why };
-        self.state.tickets.fail();
-        if !self.state.was_open {
-            self.serving.readers.backlog = Backlog::default();
-            self.serving.readers.states.drop_unpublished(0);
+        state.phase = Phase::Fenced { why };
+        state.tickets.fail();
+        if !state.was_open {
+            serving.readers.backlog = Backlog::default();
+            serving.readers.states.drop_unpublished(0);
         }
-        out.push(Output::Warning(self.state.why_unavailable()));
+        out.push(Output::Warning(state.why_unavailable()));
+    }
+}
+
+/// Opens a store whose log is new, or that has no log.
+pub(crate) fn opened_for_the_first_time(writer: &mut Writer<'_>) {
+    let incarnation = writer.state.new_incarnation();
+    writer
+        .state
+        .log_and_replay(Record::Incarnation(incarnation));
+    writer.kind.create(writer.state, writer.setup);
+    writer.state.phase = Phase::Open;
+}
+
+/// Closes the store for writes until its log has been read again.
+pub(crate) fn fence(writer: &mut Writer<'_>, why: String, out: &mut Outputs) {
+    if writer.kind.strong().is_some() {
+        out.push(StrongOutput::Failed(why.clone()));
+    }
+    writer
+        .serving
+        .readers
+        .states
+        .drop_unpublished(writer.state.published.revision);
+    writer.state.fence(why, out);
+}
+
+/// Begins a new incarnation, unless the log has it already.
+fn begin_after_backup(writer: &mut Writer<'_>, now: Time, is_new: bool, out: &mut Outputs) {
+    let state = &mut *writer.state;
+    let incarnation = state.new_incarnation();
+    // Until the new incarnation is on disk, the log has the backup's incarnation.
+    let is_backup = state.head.incarnation != Some(incarnation);
+    if is_backup {
+        state.log_and_replay(Record::Incarnation(incarnation));
+        writer.serving.watches.begin_history(state.head.revision);
+    }
+    // The lost revisions were used as fencing tokens. No store produces a revision every microsecond, so the
+    // current time in microseconds exceeds all of them.
+    if (is_new || is_backup) && matches!(writer.kind, Kind::Owned) {
+        // Readers may have seen the number even if a failed sync has lost its record.
+        let now_us = now.wall_ms.saturating_mul(1_000);
+        let revision = *state.raised_revision.get_or_insert(now_us);
+        state.log_and_replay(Record::Raised { revision });
+        writer.serving.watches.begin_history(state.head.revision);
+    }
+    // If the log is new, the root key may have been moved to this node without the control log that it has signed.
+    if is_new || is_backup {
+        writer.with_kind(|kind, cx| kind.restored(cx, now, out));
     }
 }
 

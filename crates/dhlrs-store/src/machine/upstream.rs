@@ -3,41 +3,51 @@
 //! For a rule store, only the stores from which the mirrored path is derived are considered. Two engines can therefore
 //! mirror each other's types.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use dhlrs_clock::Time;
-use dhlrs_path::{Path, StoreName};
+use dhlrs_path::Path;
+use dhlrs_store_core::durable::freshness::UpToDate;
+use dhlrs_store_core::port::provenance::{Basis, Currency, SourceBasis, Upstream};
+use dhlrs_store_core::serving::questions::Question;
+use dhlrs_store_core::state::State;
 use dhlrs_wire::MIRRORS_MAX;
 
-use crate::durable::freshness::UpToDate;
 use crate::kinds::Kind;
-use crate::machine::Store;
-use crate::port::provenance::{Basis, Currency, SourceBasis, Upstream};
-use crate::serving::questions::Question;
+use crate::serving::Serving;
 
-impl Store {
-    /// Returns the state of this store, for the rule stores that depend on it.
-    #[must_use]
-    pub fn as_upstream(&self, now: Time) -> Upstream {
+/// Reads the facts about the stores from which a store's tree is derived.
+pub(crate) struct Upstreams<'a> {
+    state: &'a State,
+    serving: &'a Serving,
+    kind: &'a Kind,
+}
+
+impl<'a> Upstreams<'a> {
+    pub(crate) const fn new(state: &'a State, serving: &'a Serving, kind: &'a Kind) -> Self {
+        Self {
+            state,
+            serving,
+            kind,
+        }
+    }
+
+    pub(crate) fn as_upstream(&self, now: Time) -> Upstream {
         let mut upstream = Upstream::default();
-        match &self.kind {
-            Kind::Owned | Kind::Ruled(_) => {}
+        match self.kind {
             Kind::Mirror(_) => upstream.mirrors = self.mirrors_behind(&Path::ROOT),
+            #[cfg(feature = "replicated")]
             Kind::Replicated(replicated) => {
-                upstream.currency = replicated.currency(&self.state, now)
+                upstream.currency = replicated.currency(self.state, now)
             }
             Kind::Strong(strong) => upstream.currency = strong.currency(),
+            _ => {}
         }
         upstream
     }
 
-    /// Gives a rule store the state of all stores that it depends on. Call it before each poll from a mirror.
-    pub fn note_upstream(&mut self, stores: BTreeMap<StoreName, Upstream>) {
-        self.serving.questions.upstream = stores;
-    }
-
     /// Returns the addresses of the mirrors that contain a path, or from which the path is derived.
-    pub(super) fn mirrors_behind(&self, path: &Path<'_>) -> Vec<String> {
+    pub(crate) fn mirrors_behind(&self, path: &Path<'_>) -> Vec<String> {
         if let Some(mirror) = self.kind.mirror() {
             let behind = mirror.upstream.iter().take(MIRRORS_MAX - 1).cloned();
             return behind.chain([self.state.address.to_string()]).collect();
@@ -50,8 +60,9 @@ impl Store {
     }
 
     /// Returns the time at which a path was last known to be up to date. `None`: the path depends on no mirror.
-    pub(super) fn up_to_date_at(&self, path: &Path<'_>) -> Option<UpToDate> {
+    pub(crate) fn up_to_date_at(&self, path: &Path<'_>) -> Option<UpToDate> {
         match self.kind {
+            #[cfg(feature = "rules")]
             Kind::Ruled(_) => self
                 .sources_of(path)
                 .filter_map(|source| source.up_to_date)
@@ -62,10 +73,14 @@ impl Store {
 
     /// Returns why a polled path may lack bag nodes, as a phrase to append to the store's address. `None`: the path is
     /// current.
-    pub(super) fn why_not_current(&self, now: Time, question: &Question) -> Option<String> {
-        let has_other_copy = question
-            .since
-            .is_some_and(|since| !self.revision().incarnation.continues(since.incarnation));
+    pub(crate) fn why_not_current(&self, now: Time, question: &Question) -> Option<String> {
+        let has_other_copy = question.since.is_some_and(|since| {
+            !self
+                .state
+                .revision()
+                .incarnation
+                .continues(since.incarnation)
+        });
         let doubt = |currency, revision| {
             match currency {
             Currency::Current => None,
@@ -78,14 +93,16 @@ impl Store {
             Currency::CutOff => Some("has no quorum at this member"),
         }
         };
-        match &self.kind {
+        match self.kind {
             // A strong store has confirmed the poll with its leader.
             Kind::Owned | Kind::Mirror(_) | Kind::Strong(_) => None,
+            #[cfg(feature = "replicated")]
             Kind::Replicated(replicated) => doubt(
-                replicated.currency(&self.state, now),
+                replicated.currency(self.state, now),
                 self.state.published.revision,
             )
             .map(str::to_owned),
+            #[cfg(feature = "rules")]
             Kind::Ruled(_) => {
                 let Some(basis) = self.published_basis() else {
                     return Some("has rules that have not started yet".to_owned());
@@ -114,7 +131,7 @@ impl Store {
     }
 
     /// Whether a path has all its data from replicas that have received the whole history of a peer.
-    pub(super) fn is_refilled(&self, now: Time, path: &Path<'_>) -> bool {
+    pub(crate) fn is_refilled(&self, now: Time, path: &Path<'_>) -> bool {
         let is_filled = |store: &Upstream| matches!(store.currency, Currency::FilledAt(_));
         let upstream = &self.serving.questions.upstream;
         let mut sources = self.sources_of(path).peekable();

@@ -3,44 +3,85 @@
 use dhlrs_bag::{Edit, MsgId, Timestamp};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_document::{Context, LabelSeed};
-use dhlrs_policy::{PolicyBindings, rebase_text};
+use dhlrs_policy::PolicyBindings;
+use dhlrs_store_core::durable::record::Record;
+use dhlrs_store_core::edits::messages::packed;
+use dhlrs_store_core::kinds::concluded::Concluded;
+use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::request::{Caller, RequestId};
+use dhlrs_store_core::serving::resolve::Resolving;
+use dhlrs_store_core::state::State;
+use dhlrs_store_core::write::apply::{Decided, Judged};
+use dhlrs_store_core::write::commit::log_judged;
+use dhlrs_store_core::write::guard::Guards;
+use dhlrs_store_core::write::idempotency::Keyed;
+use dhlrs_store_core::write::intent::{
+    Admission, admit, check_envelope, requires_sync, unknown_session,
+};
+use dhlrs_store_core::write::order::{Edits, Ordered};
+use dhlrs_store_core::write::planning::Planned;
+use dhlrs_store_core::write::size_limit::Room;
+use dhlrs_store_outlets::{Forwarding, with_moves};
 use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
-use crate::durable::record::Record;
-use crate::kinds::ruled::Ruled;
 use crate::kinds::strong::map_keys::has_attribute;
-use crate::kinds::{Concluded, Kind};
-use crate::machine::Store;
+use crate::kinds::{self, Kind, Setup};
+use crate::machine::archive::execute_request;
+use crate::machine::attributions::{begin_attribution, end_attribution};
+use crate::machine::capacity::{check_room, forward_obstacle};
+use crate::machine::checkpoints::Checkpointer;
 use crate::machine::locks::aimed_at_claim;
-use crate::port::{Output, Outputs};
-use crate::request::{Caller, RequestId};
-use crate::serving::forward::translate;
-use crate::write::apply::{Decided, Judged};
-use crate::write::commit::{Committer, log_judged};
-use crate::write::guard::Guards;
-use crate::write::idempotency::Keyed;
-use crate::write::intent::{Admission, admit, check_envelope, requires_sync, unknown_session};
-use crate::write::order::{Edits, Ordered};
-use crate::write::planning::Planned;
-use crate::write::size_limit::Room;
+use crate::machine::named_blobs::check_written_files;
+use crate::machine::questions::Polls;
+use crate::serving::Serving;
 
-impl Store {
-    /// Whether a write with a guard on this path and revision would pass. It costs the changes since that revision, or the bag
-    /// nodes below the path, whichever are fewer.
-    #[must_use]
-    pub fn is_unchanged(&self, path: &dhlrs_path::Path<'_>, since: dhlrs_wire::Revision) -> bool {
-        self.guards().check_unchanged(path, since.into()).is_ok()
-    }
+/// Borrows the parts of a store that a write passes through.
+pub(crate) struct Writer<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) serving: &'a mut Serving,
+    pub(crate) kind: &'a mut Kind,
+    pub(crate) setup: &'a Setup,
+}
 
-    fn guards(&self) -> Guards<'_> {
-        Guards {
-            state: &self.state,
-            watches: &self.serving.watches,
-            lead: self.lead(),
+impl Writer<'_> {
+    pub(crate) const fn polls(&mut self) -> Polls<'_> {
+        Polls {
+            state: self.state,
+            serving: self.serving,
+            kind: self.kind,
         }
     }
 
-    pub(super) fn write(
+    pub(crate) const fn checkpointer(&mut self) -> Checkpointer<'_> {
+        Checkpointer {
+            state: self.state,
+            serving: self.serving,
+            kind: self.kind,
+        }
+    }
+
+    /// Calls the kind with the other parts of the store.
+    pub(crate) fn with_kind<T>(
+        &mut self,
+        call: impl FnOnce(&mut Kind, &mut kinds::Context<'_>) -> T,
+    ) -> T {
+        let mut cx = kinds::Context {
+            state: self.state,
+            serving: self.serving,
+            setup: self.setup,
+        };
+        call(self.kind, &mut cx)
+    }
+
+    pub(crate) fn resolving(&mut self) -> Resolving<'_> {
+        self.serving.resolving(self.state)
+    }
+
+    pub(crate) fn forwarding(&mut self) -> Forwarding<'_> {
+        forwarding_of(self.state, self.serving, self.kind)
+    }
+
+    pub(crate) fn write(
         &mut self,
         now: Time,
         id: RequestId,
@@ -48,7 +89,7 @@ impl Store {
         intent: &Intent,
         out: &mut Outputs,
     ) {
-        if !self.judges(id, out) || !self.state.takes_more(id, out) {
+        if !self.kind.validates_writes(self.state, id, out) || !self.state.takes_more(id, out) {
             return;
         }
         match admit(&self.state.head, caller, intent) {
@@ -57,7 +98,9 @@ impl Store {
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
             }
-            Admission::Judge { .. } if let Some(refusal) = self.forward_obstacle(intent) => {
+            Admission::Judge { .. }
+                if let Some(refusal) = forward_obstacle(self.state, self.kind, intent) =>
+            {
                 self.state.tickets.answer(id, Err(refusal));
             }
             Admission::Judge { .. }
@@ -72,9 +115,16 @@ impl Store {
                 }
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
-                self.note_forwarded(caller, intent);
-                let result = self.execute_request(now, caller, intent, session);
-                self.warn_of_equal_value(intent, &result, out);
+                self.serving
+                    .forwarding(self.state)
+                    .note_forwarded(caller, intent);
+                let result = execute_request(self, now, caller, intent, session);
+                self.serving.omissions.warn_of_equal_value(
+                    &self.serving.forwards,
+                    intent,
+                    &result,
+                    out,
+                );
                 if requires_sync(intent, &result) {
                     self.state.tickets.require_sync();
                 }
@@ -83,14 +133,16 @@ impl Store {
             }
             Admission::Answered { ticket, result } => {
                 // The rest of the request may be new.
-                self.note_forwarded(caller, intent);
-                let result = self.with_moves(intent, result);
+                self.serving
+                    .forwarding(self.state)
+                    .note_forwarded(caller, intent);
+                let result = with_moves(&self.state.head, intent, result);
                 self.state.tickets.answer_with(ticket, id, result);
             }
             // The messages behind one that waits for room get its reason, which their sender shows in its status.
             Admission::Refused(refusal)
                 if matches!(refusal.kind(), RefusalKind::OutOfOrder { .. })
-                    && let Some(full) = self.forward_obstacle(intent) =>
+                    && let Some(full) = forward_obstacle(self.state, self.kind, intent) =>
             {
                 self.state
                     .tickets
@@ -101,7 +153,7 @@ impl Store {
     }
 
     /// Validates an intent and commits the result. The caller releases the answer with the commit group.
-    pub(super) fn execute(
+    pub(crate) fn execute(
         &mut self,
         now: Time,
         caller: &Caller,
@@ -112,7 +164,7 @@ impl Store {
     }
 
     /// Executes the rest of a batch. The answer also names the `refused` paths, whose edits were taken out of it.
-    pub(super) fn execute_rest(
+    pub(crate) fn execute_rest(
         &mut self,
         now: Time,
         caller: &Caller,
@@ -120,7 +172,9 @@ impl Store {
         session: Option<MsgId>,
         refused: Vec<(dhlrs_path::Path<'static>, Refusal)>,
     ) -> Answer {
-        let before = Committer::new(&mut self.serving)
+        let before = self
+            .serving
+            .committer()
             .tree_before(&self.state.head, intent.reason.as_deref());
         let keyed = Keyed::of(now, &intent.extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
@@ -148,12 +202,15 @@ impl Store {
             .chain(judged.keyed.map(Record::from))
             .chain(judged.deadlines)
         {
-            log_judged(&mut self.state, record);
+            log_judged(self.state, record);
         }
         self.with_kind(|kind, cx| kind.note_signed(cx, now, judged.runs));
         if let Some((changes, lost)) = judged.changes {
-            Committer::new(&mut self.serving).notify(&mut self.state, changes, lost, before);
+            self.serving
+                .committer()
+                .notify(self.state, changes, lost, before);
         }
+        #[cfg(feature = "replicated")]
         if !judged.later_removes.is_empty() {
             let finished = self.with_kind(|kind, cx| match kind {
                 Kind::Replicated(own) => {
@@ -176,7 +233,7 @@ impl Store {
     ) -> Result<(Ordered, Decided), Refusal> {
         check_envelope(intent)?;
         caller.check_write(&self.state.head.bag, intent)?;
-        self.check_written_files(caller, intent)?;
+        check_written_files(self.state, self.kind, caller, intent)?;
         let rest = self.serving.forwards.without_echoes(intent);
         if rest.as_ref().is_some_and(|rest| rest.edits.is_empty()) {
             return Ok((Ordered::default(), Decided::Ops(Vec::new())));
@@ -184,7 +241,8 @@ impl Store {
         let intent = rest.as_ref().unwrap_or(intent);
         let aimed = aimed_at_claim(&self.state.head, intent);
         let intent = aimed.as_ref().unwrap_or(intent);
-        self.guards().check(intent)?;
+        guards(self.state, self.serving, self.kind).check(intent)?;
+        #[cfg(feature = "replicated")]
         self.with_kind(|kind, cx| match kind {
             Kind::Replicated(own) => own.check_caught_up(&mut cx.replica(), intent),
             _ => Ok(()),
@@ -207,13 +265,15 @@ impl Store {
         let is_strong = self.kind.strong().is_some();
         let has_ttl =
             |id| head.deadlines.get(id).is_some() && !(is_strong && has_attribute(&head.bag, id));
-        let is_drafted = |item: &dhlrs_path::Path<'_>| {
-            let mut changed = self
-                .draft_events()
-                .filter_map(|event| self.changed_path(event));
-            self.awaits_feed() && changed.any(|path| path.starts_with(item.as_str()))
+        let is_drafted = |item: &dhlrs_path::Path<'_>| match &*self.kind {
+            #[cfg(feature = "replicated")]
+            Kind::Replicated(_) => self
+                .kind
+                .view(self.state, &self.serving.neighbours)
+                .is_drafted(item),
+            _ => false,
         };
-        let is_replica = self.kind.replica().is_some();
+        let is_replica = self.kind.is_replica();
         let context = Context {
             is_replica,
             server_time: (!is_replica).then_some(Timestamp::from_ms(now.wall_ms)),
@@ -227,12 +287,15 @@ impl Store {
                     .policy_at(path)
                     .is_some()
             },
-            rebase_text: &|path, [base, saved, stored]| {
-                let bindings = PolicyBindings::of_root(head.bag.root().attributes());
-                let policies = self.kind.replica()?.reducer.policies();
-                let merges =
-                    policies.merges_text(bindings.policy_at(&head.bag.stored_node(path)?.path())?);
-                merges.then(|| rebase_text(base, saved, stored))
+            rebase_text: &|path, [base, saved, stored]| match &*self.kind {
+                #[cfg(feature = "replicated")]
+                Kind::Replicated(own) => {
+                    let bindings = PolicyBindings::of_root(head.bag.root().attributes());
+                    let policy = bindings.policy_at(&head.bag.stored_node(path)?.path())?;
+                    let merges = own.replica.reducer.policies().merges_text(policy);
+                    merges.then(|| dhlrs_policy::rebase_text(base, saved, stored))
+                }
+                _ => None,
             },
             seed: LabelSeed {
                 wall_ms: now.wall_ms,
@@ -259,7 +322,7 @@ impl Store {
         intent: &Intent,
         session: Option<MsgId>,
     ) -> Result<(Ordered, Decided), Refusal> {
-        self.check_room(intent)?;
+        check_room(self.state, self.kind, intent)?;
         let revision = self.state.head.next_revision();
         let mut room = Room::new(self.state.config.logged);
         room.take_meta(revision, caller, intent)?;
@@ -278,19 +341,24 @@ impl Store {
     }
 
     /// Orders the writes of triggers while the open commit group has room.
-    pub(super) fn execute_emitted(&mut self, now: Time, out: &mut Outputs) {
+    pub(crate) fn execute_emitted(&mut self, now: Time, out: &mut Outputs) {
         while !self.state.tickets.is_full()
             && let Some(emitted) = self.state.emitted.pop()
         {
             let caller = Caller::own(self.state.config.node.clone());
-            let origin = self.begin_attribution(None, emitted.intent.reason.as_deref());
+            let origin = begin_attribution(
+                self.state,
+                self.kind,
+                None,
+                emitted.intent.reason.as_deref(),
+            );
             if let Err(refusal) = self.execute(now, &caller, &emitted.intent, None) {
-                self.note_refused_trigger(now, &refusal);
+                self.state.emitted.note_refused(now, &refusal);
                 out.push(Output::Warning(format!(
                     "a trigger's write was refused: {refusal}"
                 )));
             }
-            self.end_attribution(origin);
+            end_attribution(self.state, self.kind, origin);
             self.resolving().reset_missing(out);
             self.state
                 .emitted
@@ -302,9 +370,9 @@ impl Store {
     }
 
     /// Lets rules or a mirror write while the open commit group has room.
-    pub(super) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
+    pub(crate) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
         while let Some(concluded) = self.with_kind(|kind, cx| kind.conclude(cx, now, out)) {
-            let is_history = self.kind.rules().is_some_and(Ruled::is_catching_up);
+            let is_history = self.kind.has_rules() && self.kind.is_catching_up();
             self.conclude(now, concluded, out);
             if is_history {
                 self.serving.readers.catch_up.revision = self.state.head.revision;
@@ -318,12 +386,13 @@ impl Store {
     }
 
     fn note_whole_state(&mut self) {
-        if let Kind::Ruled(ruled) = &mut self.kind {
+        #[cfg(feature = "rules")]
+        if let Kind::Ruled(ruled) = &mut *self.kind {
             ruled.note_whole_state(&self.state.head, &mut self.serving.readers.states);
         }
     }
 
-    pub(super) fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
+    pub(crate) fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
         let Concluded {
             edits,
             reason,
@@ -334,7 +403,7 @@ impl Store {
         } = concluded;
         out.extend(logs.into_iter().map(Output::Log));
         out.extend(warnings.into_iter().map(Output::Warning));
-        for edits in translate::packed(edits) {
+        for edits in packed(edits) {
             let caller = Caller::own(self.state.config.node.clone());
             let intent = Intent {
                 msg_id: MsgId {
@@ -362,6 +431,7 @@ impl Store {
             if let Some(refusal) = refused {
                 let what = match self.kind {
                     Kind::Mirror(_) => "a bag node of the source",
+                    #[cfg(feature = "rules")]
                     Kind::Ruled(_) => "a conclusion of the rules",
                     _ => "the removal of an expired bag node",
                 };
@@ -373,10 +443,34 @@ impl Store {
     }
 
     fn set_concluding(&mut self, concludes: bool) {
-        match &mut self.kind {
+        match &mut *self.kind {
+            #[cfg(feature = "rules")]
             Kind::Ruled(own) => own.set_concluding(concludes, self.state.tickets.number()),
             Kind::Mirror(own) => own.is_writing = concludes,
             _ => {}
         }
     }
+}
+
+pub(crate) fn guards<'a>(state: &'a State, serving: &'a Serving, kind: &Kind) -> Guards<'a> {
+    Guards {
+        state: state,
+        watches: &serving.watches,
+        lead: kind.lead(),
+    }
+}
+
+pub(crate) fn forwarding_of<'a>(
+    state: &'a mut State,
+    serving: &'a mut Serving,
+    kind: &Kind,
+) -> Forwarding<'a> {
+    // A replica has to examine all its links to find out whether it lacks events.
+    let is_asked = !kind.is_replica() || serving.forwards.wants_comparison();
+    let is_incomplete = (is_asked && !serving.forwards.is_empty())
+        .then(|| !kind.is_complete(state) || kind.lacks_events(&serving.neighbours));
+    let setting = &mut serving.forwards.setting;
+    setting.is_mirror = kind.mirror().is_some();
+    setting.is_incomplete = is_incomplete;
+    serving.forwarding(state)
 }

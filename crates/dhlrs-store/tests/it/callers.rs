@@ -169,7 +169,7 @@ fn only_an_absent_browser_is_evicted_and_it_loses_no_write() {
     let delaying_after = |mesh: &mut Mesh, days: u64| {
         pass_ms(mesh, days * DAY_MS);
         let_the_root_mark(mesh);
-        mesh.nodes[0].store.delaying_compaction()
+        mesh.nodes[0].store.replica().delaying_compaction()
     };
     assert_eq!(delaying_after(&mut mesh, 29), [key(2), key(3)]);
     assert_eq!(delaying_after(&mut mesh, 2), [key(3)]);

@@ -182,10 +182,11 @@ fn a_new_copy_is_in_sync_only_when_it_has_the_content() {
         mesh.link(BASE, PHONE);
         while mesh.deliver_once() {
             assert!(
-                !mesh.nodes[PHONE].store.is_in_sync() || mesh.nodes[PHONE].shown("plan").is_some()
+                !mesh.nodes[PHONE].store.replica().is_in_sync()
+                    || mesh.nodes[PHONE].shown("plan").is_some()
             );
         }
         mesh.settle();
-        assert!(mesh.nodes[PHONE].store.is_in_sync());
+        assert!(mesh.nodes[PHONE].store.replica().is_in_sync());
     }
 }

@@ -185,7 +185,7 @@ fn other_content_ends_a_counter() {
     mesh.nodes[0].write(vec![through.into()]).unwrap();
     assert_met(&mut mesh, "text", "closed");
     assert_met(&mut mesh, "bag.child", "1");
-    assert!(!mesh.nodes[1].store.has_shares());
+    assert!(!mesh.nodes[1].store.replica().has_shares());
 }
 
 #[test]

@@ -121,7 +121,7 @@ fn equal_pair(authors: u64) -> Mesh {
     for node in &mut mesh.nodes {
         Stranger::of(node, authors, 1).meet(node);
         node.handle(Input::Gossip(Gossip::Closed { link: LINK }));
-        assert_eq!(node.store.feeds_held().count() as u64, authors);
+        assert_eq!(node.store.replica().feeds_held().count() as u64, authors);
     }
     mesh.link(0, 1);
     mesh.settle();

@@ -149,8 +149,10 @@ fn the_pages_of_a_long_history_have_each_event_once_and_in_order() {
             break;
         }
     }
-    let feeds = bench.store.reduced();
-    let stored = feeds.keys().flat_map(|feed| bench.store.events_of(feed));
+    let feeds = bench.store.replica().reduced();
+    let stored = feeds
+        .keys()
+        .flat_map(|feed| bench.store.replica().events_of(feed));
     let mut all = Vec::from_iter(stored.map(|stored| (stored.event.stamp, stored.event.dot)));
     all.sort_unstable_by(|a, b| b.cmp(a));
     assert!(listed == all, "{} of {} events", listed.len(), all.len());

@@ -13,14 +13,14 @@ use crate::rooted::let_the_root_mark;
 use crate::rooted_adversity::met_a_copy;
 
 fn first_feed(node: &Bench, author: u8) -> FeedId {
-    let mut feeds = node.store.feeds_held().map(|(feed, _)| feed);
+    let mut feeds = node.store.replica().feeds_held().map(|(feed, _)| feed);
     feeds.find(|feed| feed.author == key(author)).unwrap()
 }
 
 /// The verdicts of the stored events in the first feed of an author.
 fn verdicts(node: &Bench, author: u8) -> Vec<Verdict> {
     let feed = first_feed(node, author);
-    let events = node.store.events_of(&feed);
+    let events = node.store.replica().events_of(&feed);
     events.map(|stored| stored.verdict).collect()
 }
 
@@ -133,7 +133,7 @@ fn an_acknowledgement_that_has_to_wait_is_written_once() {
     let build = |mesh: &mut Mesh| _ = mesh.nodes[1].set("mine", 7);
     let mesh = met_a_copy([&["b"]; 3], false, build);
     let feed = first_feed(&mesh.nodes[1], 2);
-    let events = mesh.nodes[1].store.events_of(&feed);
+    let events = mesh.nodes[1].store.replica().events_of(&feed);
     let seen = events.filter(|stored| stored.event.payload == Payload::Seen);
     let seen: Vec<_> = seen.map(|stored| stored.verdict).collect();
     assert_eq!(seen, [Verdict::Waits]);
@@ -202,7 +202,7 @@ fn drafts_of_a_clone_do_not_replace_those_of_its_twin() {
     mesh.decide(ControlRequest::Evict { author }).unwrap();
     mesh.meet(&[0, 1]);
     assert_eq!(verdicts(&mesh.nodes[1], 2), [], "both are withdrawn");
-    let drafts = mesh.nodes[1].store.draft_events();
+    let drafts = mesh.nodes[1].store.replica().draft_events();
     let values = drafts.filter_map(|event| match &event.payload {
         Payload::Tree(TreeOp::Write { value, .. }) => Some(value),
         _ => None,
@@ -225,8 +225,8 @@ fn a_proof_that_comes_before_the_runs_below_it_leaves_nothing_waiting() {
     mesh.link(2, 3);
     step_until(&mut mesh, |mesh| {
         let store = &mesh.nodes[3].store;
-        let mut ends = store.feeds_closed();
-        ends.any(|(feed, end)| (store.events_of(&feed).count() as u64) < end)
+        let mut ends = store.replica().feeds_closed();
+        ends.any(|(feed, end)| (store.replica().events_of(&feed).count() as u64) < end)
     });
     mesh.settle();
     mesh.assert_equal();
@@ -240,7 +240,7 @@ const HOUR_MS: u64 = 3_600_000;
 fn assert_nothing_withdrawn(mesh: &mut Mesh, value: i64) {
     for node in &mut mesh.nodes {
         assert_eq!(node.shown("level"), Some(value.to_string()));
-        assert_eq!(node.store.feeds_closed().count(), 0);
+        assert_eq!(node.store.replica().feeds_closed().count(), 0);
         assert_eq!(drafts::count(node), 0);
     }
 }

@@ -226,7 +226,7 @@ impl Month {
             self.mesh.cut(0, new);
             self.mesh.start_with_old_copy(new, old);
             self.meet(&[new]);
-            let progress = self.mesh.nodes[new].store.return_progress();
+            let progress = self.mesh.nodes[new].store.replica().return_progress();
             assert_eq!(progress, Some(ReturnProgress::Done), "seed {}", self.seed);
             self.phones
                 .iter_mut()
@@ -250,7 +250,7 @@ impl Month {
         self.mesh.deliver();
         self.ledger
             .note_base(self.day, &visible(&mut self.mesh.nodes[0], "wells"));
-        let is_cut_off = |at: &usize| self.mesh.nodes[*at].store.cut_off().is_some();
+        let is_cut_off = |at: &usize| self.mesh.nodes[*at].store.replica().cut_off().is_some();
         let cut_off = replicas.iter().copied().filter(is_cut_off).collect();
         replicas.iter().for_each(|at| self.mesh.cut(0, *at));
         for at in all {

@@ -21,7 +21,11 @@ fn assert_whole(mesh: &mut Mesh, expected: &[(&str, &str)]) {
             );
         }
         assert_eq!(drafts::list(&mut mesh.nodes[at]), []);
-        assert_eq!(mesh.nodes[at].store.feeds_closed().count(), 0, "no fork");
+        assert_eq!(
+            mesh.nodes[at].store.replica().feeds_closed().count(),
+            0,
+            "no fork"
+        );
     }
 }
 
@@ -223,9 +227,9 @@ fn the_dependencies_of_an_event_do_not_grow_with_the_number_of_processes() {
         mesh.restart(0);
     }
     let store = &mesh.nodes[0].store;
-    let held: Vec<_> = store.feeds_held().map(|(feed, _)| feed).collect();
+    let held: Vec<_> = store.replica().feeds_held().map(|(feed, _)| feed).collect();
     assert_eq!(held.len(), 75);
-    let events = held.iter().flat_map(|feed| store.events_of(feed));
+    let events = held.iter().flat_map(|feed| store.replica().events_of(feed));
     let names = events.map(|stored| stored.event.deps.len()).max();
     assert!(names <= Some(3), "{names:?}");
 }
@@ -299,7 +303,7 @@ fn a_backup_of_a_member_forks_no_feed() {
         let forked = mesh
             .nodes
             .iter()
-            .map(|node| node.store.feeds_closed().count());
+            .map(|node| node.store.replica().feeds_closed().count());
         assert_eq!(forked.sum::<usize>(), 0, "{restarts} restarts");
         let is_draft = drafts::list(&mut mesh.nodes[1])
             .iter()
@@ -316,7 +320,7 @@ fn write_in_processes(mesh: &mut Mesh, count: usize, limit: usize) -> usize {
         mesh.nodes[0].restart_as(config, resolvers());
         mesh.nodes[0].set(&format!("n{n}"), n as i64);
     }
-    mesh.nodes[0].store.reduced().len()
+    mesh.nodes[0].store.replica().reduced().len()
 }
 
 #[test]
@@ -381,7 +385,11 @@ fn a_continued_feed_yields_to_the_events_that_a_neighbour_has() {
         mesh.settle();
         mesh.assert_equal();
         assert_eq!(mesh.nodes[1].shown("b").as_deref(), Some("2"));
-        assert_eq!(mesh.nodes[1].store.feeds_closed().count(), 0, "no fork");
+        assert_eq!(
+            mesh.nodes[1].store.replica().feeds_closed().count(),
+            0,
+            "no fork"
+        );
         let is_draft = drafts::list(&mut mesh.nodes[0])
             .iter()
             .any(|draft| draft.event.path == "c");

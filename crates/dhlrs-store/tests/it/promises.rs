@@ -122,7 +122,7 @@ impl History {
         // A draft does not show, so it does not give way, unless its author has written it again.
         let mut saw = self.known[at].clone();
         let node = &self.mesh.nodes[at];
-        for draft in node.store.draft_events() {
+        for draft in node.store.replica().draft_events() {
             if let Payload::Tree(TreeOp::Write { value, .. }) = &draft.payload {
                 let number = value.to_string();
                 if !shown.contains(&Some(number.clone())) {
@@ -220,7 +220,7 @@ impl History {
                 ));
             }
         }
-        Ok(self.mesh.nodes[0].store.feeds_closed().count())
+        Ok(self.mesh.nodes[0].store.replica().feeds_closed().count())
     }
 }
 

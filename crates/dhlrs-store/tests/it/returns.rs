@@ -23,7 +23,7 @@ impl Mesh {
     }
 
     pub(crate) fn adopt_head(&mut self) {
-        let (number, id) = self.nodes[0].store.control_log().unwrap().head();
+        let (number, id) = self.nodes[0].store.replica().control_log().unwrap().head();
         self.decide(ControlRequest::Adopt { number, id }).unwrap();
     }
 
@@ -60,7 +60,7 @@ impl Mesh {
         self.link(0, new);
         self.settle();
         assert_eq!(
-            self.nodes[new].store.return_progress(),
+            self.nodes[new].store.replica().return_progress(),
             Some(ReturnProgress::Done)
         );
         new

@@ -161,8 +161,9 @@ fn history_is_compacted_where_all_have_seen_it() {
     for at in 0..3 {
         let events: usize = mesh.nodes[at]
             .store
+            .replica()
             .feeds_held()
-            .map(|(feed, _)| mesh.nodes[at].store.events_of(&feed).count())
+            .map(|(feed, _)| mesh.nodes[at].store.replica().events_of(&feed).count())
             .sum();
         assert!(events < 40, "replica {at} keeps {events} events");
         assert_eq!(mesh.control(at).standing.reduced, status.standing.number);

@@ -31,7 +31,7 @@ fn evicted(window: Option<usize>) -> Mesh {
     mesh.decide(ControlRequest::Evict { author: key(2) })
         .unwrap();
     mesh.link(BASE, PHONE);
-    while !mesh.nodes[PHONE].store.awaits_feed() {
+    while !mesh.nodes[PHONE].store.replica().awaits_feed() {
         assert!(mesh.deliver_once());
     }
     mesh.cut(BASE, PHONE);
@@ -44,7 +44,7 @@ fn saved_writes_survive_restarts_and_compaction_and_apply_in_order() {
         let mut mesh = evicted(window);
         for state in ["leaks", "mended", "dry"] {
             let phone = &mut mesh.nodes[PHONE];
-            assert!(phone.store.accepts_writes());
+            assert!(phone.store.replica().accepts_writes());
             phone.set("pump", state);
             phone.set(&format!("notes.{state}"), "seen");
             (0..2).for_each(|_| _ = phone.add("n", 100).unwrap());
@@ -81,7 +81,7 @@ fn a_node_without_a_feed_refuses_writes_and_has_a_problem() {
     let mut mesh = evicted(None);
     mesh.restart(PHONE);
     let node = &mut mesh.nodes[PHONE];
-    assert!(!node.store.accepts_writes() && node.add("n", 1).is_err());
+    assert!(!node.store.replica().accepts_writes() && node.add("n", 1).is_err());
     let problems = node.store.problems(Default::default());
     assert!(
         problems
@@ -112,9 +112,9 @@ fn a_replica_notices_a_fork_whose_records_were_compacted() {
     mesh.link(BASE, PHONE);
     mesh.settle();
     let phone = &mesh.nodes[PHONE].store;
-    assert!(phone.control_log().unwrap().fork().is_none());
-    assert_eq!(phone.cut_off(), Some(CutOff::Forked));
-    assert_eq!(mesh.nodes[BASE].store.cut_off(), None);
+    assert!(phone.replica().control_log().unwrap().fork().is_none());
+    assert_eq!(phone.replica().cut_off(), Some(CutOff::Forked));
+    assert_eq!(mesh.nodes[BASE].store.replica().cut_off(), None);
 }
 
 #[test]
@@ -125,8 +125,8 @@ fn a_write_that_a_restored_base_has_lost_is_unsent_again() {
     let mut confirmed = BTreeMap::new();
     let mut has_unsent = |mesh: &Mesh| {
         let phone = &mesh.nodes[PHONE].store;
-        phone.update_confirmed(&mut confirmed);
-        phone.unsent_events(&confirmed).count() > 0
+        phone.replica().update_confirmed(&mut confirmed);
+        phone.replica().unsent_events(&confirmed).count() > 0
     };
     mesh.nodes[PHONE].set("pump", "leaks");
     mesh.link(BASE, PHONE);

@@ -14,8 +14,8 @@ fn records(nodes: u64) -> Vec<Vec<u8>> {
     }
     let_the_root_mark(&mut mesh);
     let store = &mesh.nodes[0].store;
-    let mark = store.control_log().unwrap().last_mark().unwrap();
-    let (mark, bytes) = store.checkpoint_of(mark).unwrap();
+    let mark = store.replica().control_log().unwrap().last_mark().unwrap();
+    let (mark, bytes) = store.replica().checkpoint_of(mark).unwrap();
     TopicCheckpoint::records(&mark, bytes).unwrap().collect()
 }
 

@@ -166,7 +166,7 @@ fn a_crash_during_reapplication_leaves_all_writes_or_none() {
         mesh.restart(0);
         let shown = (0..5).filter(|n| mesh.nodes[0].shown(&format!("n{n}")).is_some());
         assert_eq!(shown.count(), 5, "after {tickets} tickets");
-        let has_ended = mesh.nodes[0].store.feeds_closed().count();
+        let has_ended = mesh.nodes[0].store.replica().feeds_closed().count();
         ends[has_ended.min(1)] += 1;
         mesh.link(0, 2);
         assert_shown(&mut mesh, &[("n4", Some("4")), ("clone", Some("1"))]);

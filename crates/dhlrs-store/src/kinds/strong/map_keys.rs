@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use dhlrs_bag::{BagNode, ChangeKind, Edit, NodeId, Tree, Value};
+use dhlrs_store_core::durable::deadline::Deadline;
+use dhlrs_store_core::state::head::Head;
+use dhlrs_store_core::write::order::Ordered;
 use dhlrs_wire::{Extra, Intent, Ttl};
 
-use crate::durable::deadline::Deadline;
 use crate::kinds::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS, expires_ms};
-use crate::state::head::Head;
-use crate::write::order::Ordered;
 
 /// If a write sets or clears the deadline of a map key, extends the write to also remove the key's `expires` attribute.
 pub(super) fn replacing_attributes<'a>(tree: &Tree, given: &'a Intent) -> Cow<'a, Intent> {

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use dhlrs_store_core::port::Outputs;
+use dhlrs_store_core::port::strong::StrongOutput;
+use dhlrs_store_core::request::{Caller, RequestId};
+use dhlrs_store_core::serving::questions::Question;
 use dhlrs_wire::Request;
 use dhlrs_wire::access::Principal;
-
-use crate::port::Outputs;
-use crate::port::strong::StrongOutput;
-use crate::request::{Caller, RequestId};
-use crate::serving::questions::Question;
 
 /// The requests that wait. The engine bounds their number, and cancels each at its timeout.
 #[derive(Debug, Default)]

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use dhlrs_store_core::port::Outputs;
+use dhlrs_store_core::port::strong::{RightsStanding, RightsView, StrongOutput};
 use dhlrs_wire::access::ClusterRights;
-
-use crate::port::Outputs;
-use crate::port::strong::{RightsStanding, RightsView, StrongOutput};
 
 #[derive(Debug, Default)]
 pub(crate) struct Rights {

@@ -1,0 +1,27 @@
+//! The data that reaches the disk: records, the commit groups that carry them, and checkpoints.
+
+pub mod answer;
+pub mod checkpoint;
+pub mod chunk;
+pub mod cursor;
+pub mod deadline;
+pub mod draft;
+pub mod entry;
+pub mod freshness;
+pub mod gap;
+pub mod image;
+pub mod lineage;
+#[cfg(feature = "replicated")]
+pub mod mark_checkpoint;
+pub mod mirror;
+pub mod record;
+pub mod replica;
+#[cfg(feature = "replicated")]
+pub mod replica_image;
+pub mod rules;
+pub mod session;
+#[cfg(feature = "replicated")]
+pub mod stored_run;
+pub mod sync_schedule;
+pub mod ticket;
+pub mod watches;
