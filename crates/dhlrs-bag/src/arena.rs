@@ -1,4 +1,7 @@
 //! The arena that stores the nodes of a tree. Nodes refer to each other by slot number, so snapshots can share pages.
+//!
+//! Reads borrow values without IO, each attempt of a write forks the tree in O(1), and browsers run the same code. A
+//! storage engine on disk would therefore need a second tree.
 
 mod dictionary;
 mod page;

@@ -1,4 +1,7 @@
 //! The children of a bag. A small bag uses one array; a large bag uses a label index and an order tree.
+//!
+//! With an index and an order tree in every bag, `bench bag` spends half of a walk waiting for distant slots, and a
+//! tenth of an update waiting for the order tree. The array also saves 10 bytes per leaf.
 
 use std::sync::OnceLock;
 

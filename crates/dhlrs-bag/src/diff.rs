@@ -1,4 +1,7 @@
 //! Diff and undo: the ops that turn one tree into another, and back.
+//!
+//! Matching children by id before their labels would find moves between bags, but two trees that were built separately
+//! have equal ids for different nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! Bulk load: nodes arrive in pre-order and are appended to their bags. A bag's child order and label index are built
 //! as the children arrive, and are attached to the bag after its last child.
+//!
+//! With an ordinary insert for each node, reading JSON takes three times as long as in `serde_json`. The loader checks
+//! only that labels are unique, so its caller must check depth, paths, sizes and counts first.
 
 use std::fmt;
 

@@ -1,5 +1,7 @@
 //! Converts edits to ops: paths become ids, positions become siblings, and invalid edits are rejected. Validation uses
 //! the stored tree, in which a node that exists only as an overlay is missing.
+//!
+//! Ops are replayed after a restart, when the overlays are gone, so no edit may depend on a resolved value.
 
 use dhlrs_path::{Path, Step};
 

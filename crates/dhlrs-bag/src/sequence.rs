@@ -1,6 +1,8 @@
 //! Stores the order of children in counted B+trees. All B+tree nodes live in one arena, and refer to their parents by
 //! index. A child's slot records its leaf, so the child's position is found by climbing from that leaf. No keys are
 //! compared or renumbered, and an arena index means the same in every snapshot.
+//!
+//! Order keys would take 8 bytes per node, and would need rebalancing when a gap is used up.
 
 use triomphe::Arc;
 

@@ -1,4 +1,6 @@
 //! Validation turns a sort into a permutation, so that applying it needs no comparisons.
+//!
+//! The log has the permutation, so a later change in the order of values cannot change the meaning of an old log.
 
 use std::cmp::Ordering;
 

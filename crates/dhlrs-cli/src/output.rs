@@ -1,4 +1,7 @@
 //! Output to stdout, or to a file that gets its final name only when it is complete.
+//!
+//! Scripts depend on the output, so each command has one form, and adapts it to people only on a terminal. A list has
+//! one item per line. Results go to stdout, and each loss goes to stderr as a note or an error with a kind.
 
 pub(crate) mod log;
 pub(crate) mod notes;

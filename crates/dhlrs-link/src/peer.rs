@@ -1,4 +1,7 @@
 //! Identifiers of connections and peers.
+//!
+//! If the key alone identified a peer, `watch` in one terminal would disconnect `set` in another. If the name alone
+//! did, or if a connection took over before its proof, any process could close any link.
 
 use core::fmt;
 

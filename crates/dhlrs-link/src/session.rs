@@ -1,4 +1,6 @@
 //! Order, acknowledgement, credit and retransmission of the messages between two processes.
+//!
+//! Lossy channels use go-back-N, which needs no buffer at the receiver. Only tests have such channels.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,7 @@
 //! The set-up that a data directory saves, so that a start without an option loses nothing.
+//!
+//! The set-up is a file, because the name and the retention are needed before any log is read, and because a saved
+//! option can keep a node from starting. An omitted forward pauses, because an admin may omit it to cut a partner off.
 
 pub(crate) mod merging;
 pub(crate) mod part;

@@ -2,6 +2,8 @@
 //!
 //! Reading a bound node changes only its visible value, so a read must not affect which writes are allowed.
 //! `materialise` permanently removes a node's binding, and is recorded in the log.
+//!
+//! Stored content does not disable a binding, because the binding would then silently skip some nodes of its pattern.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,4 +1,6 @@
 //! Address templates, whose placeholders are filled in from a node's attributes.
+//!
+//! A placeholder never takes an argument of a read, because the caller could then choose the machine that is called.
 
 use std::fmt;
 use std::str::FromStr;

@@ -9,6 +9,8 @@
 //!
 //! A marker is an empty file, so it needs no space on a full disk. It may lag behind the segments: a loss of power can
 //! undo its last rename. The marker is never ahead of the segments.
+//!
+//! A loss goes unnoticed if the marker is deleted too, or if a file is truncated exactly between two batches.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,7 @@
 //! The operating system behind [`Vfs`].
+//!
+//! This module is the only IO in a core crate. It needs no runtime, and one test suite compares it with the file system
+//! in memory.
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,

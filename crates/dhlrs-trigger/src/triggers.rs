@@ -1,4 +1,6 @@
 //! The trigger list of one store: callbacks, and the order in which they are called.
+//!
+//! A subscriber that panics stays subscribed. Removing it would turn a transient fault into a permanent, silent one.
 
 use std::any::Any;
 use std::borrow::Cow;

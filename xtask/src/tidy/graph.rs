@@ -1,4 +1,6 @@
 //! The allowed dependencies between crates.
+//!
+//! Layers are crates, not features of one crate, because no tool would notice a clock or a socket in the wrong half.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,4 +1,7 @@
 //! The identity that all members of a cluster share.
+//!
+//! A member has one key, and accepts the key of one other secret. So members in adjacent steps of a rotation accept
+//! each other.
 
 use std::path::Path;
 

@@ -2,6 +2,9 @@
 //!
 //! A job stores its id in an attribute. The bag `job_ids` of its queue has an entry for each id, with the label of the
 //! job. An entry is valid only if its job still exists: see [`stale_job_ids`](crate::migrate::stale_job_ids).
+//!
+//! The id cannot be the label, because a job gets a new label when it moves. Without the entries, each push would read
+//! the whole queue.
 
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;

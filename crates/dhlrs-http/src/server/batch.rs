@@ -2,6 +2,8 @@
 //!
 //! The calls run concurrently in one task, so their writes reach the driver together. A call that could keep the others
 //! waiting is not executed: its answer is null, and the caller sends it alone.
+//!
+//! Each call has its own idempotency key, so that a retry can be split. HTTP pipelining would give each write its own sync.
 
 use std::io::Write;
 use std::sync::Arc;

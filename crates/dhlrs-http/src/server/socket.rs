@@ -2,6 +2,9 @@
 //!
 //! Each call is executed as the request that it stands for, and each message carries its own token. A socket therefore has no
 //! user, no order of writes and no retries of its own.
+//!
+//! An order or a session of the socket would be lost when a retry goes to another member, or travels as a request. A token
+//! for the whole socket would need messages for its renewal and expiry.
 
 mod calls;
 mod connection;

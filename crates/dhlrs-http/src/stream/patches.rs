@@ -3,6 +3,9 @@
 //! A patch leads from the store before its revision to the store after it. So it suits each reader that has reached the
 //! previous revision, and streams can share it. If the changes and the store no longer yield that patch, the subscription
 //! sends the list or the document whole.
+//!
+//! A patch from the changes alone would lack the order of the keys in a replaced bag. A patch against the last sent text
+//! would cost a read of the whole list, and suit only one reader.
 
 use std::collections::BTreeMap;
 use std::io::Write;

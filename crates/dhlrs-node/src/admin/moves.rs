@@ -2,6 +2,9 @@
 //!
 //! A move copies the record, and then removes it from the source unless it has changed there. Both writes have idempotency
 //! keys, and the file [`MOVE`] holds these keys before the first write. So after a crash the same steps can run again.
+//!
+//! If a move removed first, a refusal of the target would have to recreate the original, which would overrule its offline
+//! edits.
 
 mod steps;
 

@@ -2,6 +2,9 @@
 //!
 //! The rule store starts only as many calls as the workers have room for. So a call that waits for a worker stays in the
 //! store, which can still cancel it, let it expire, or leave it to the next leader.
+//!
+//! A queue here would hand out calls that were cancelled. Workers poll, because an event stream would end when its JWT
+//! expires, and so fail a long job.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,7 @@
 //! One connection to the topic of a publication. It inspects the topic, then appends the missing records.
+//!
+//! Brokers can lose acknowledged records, so only the topic shows what has arrived. Reading it covers crashes of either
+//! side, restored backups and overflowing backlogs alike. Kafka's transactions would cost 60 to 300 ms each.
 
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;

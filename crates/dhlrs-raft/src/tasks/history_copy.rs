@@ -2,6 +2,8 @@
 //!
 //! The copy goes back in time, one span after another. Each span is complete in itself, so an interruption loses at most one,
 //! and the next may come from another member. Raft does not wait for any of this.
+//!
+//! If the history came with the snapshot, Raft would wait for it, and a change of leader would restart it.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,4 +1,7 @@
 //! A dry run of a compaction on a copy of the reducer, before the root-key node writes the `Mark` record.
+//!
+//! The copy lets another thread do the work. Working in slices instead would need a second encoder for the bytes whose
+//! hash every replica checks.
 
 use dhlrs_feed::{ControlRecord, FeedEnd, FeedId};
 

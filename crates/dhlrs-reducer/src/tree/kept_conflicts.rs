@@ -2,6 +2,9 @@
 //!
 //! The table is local to one replica. It is saved in images, but is not part of checkpoints or the state hash. Only a
 //! compaction point changes the table. Between compaction points, each read checks whether an entry is still open.
+//!
+//! Each later event has seen the winner and the losers, so any write closes an entry, and no event refers to the table.
+//! If compaction waited for conflicts instead, one forgotten conflict would stop it for good.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

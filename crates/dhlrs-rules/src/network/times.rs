@@ -1,4 +1,7 @@
 //! The times of facts, which conclusions pass on to the rules that have a delay.
+//!
+//! A time is a hidden column after the fields of a row, so it travels through the network like any value. One clock of
+//! events for all rules would let one device end the delays of another.
 
 use std::collections::BTreeSet;
 

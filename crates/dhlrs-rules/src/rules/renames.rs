@@ -1,4 +1,6 @@
 //! Recognises a renamed rule: it has the actions of a rule whose name is gone.
+//!
+//! Equal facts are no proof: a rule that charges each order must not inherit the records of one that mailed each order.
 
 use std::collections::{BTreeMap, BTreeSet};
 

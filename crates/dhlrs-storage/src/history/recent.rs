@@ -1,4 +1,7 @@
 //! The folder `recent` of a store: the history that is kept by default. The node decides how much of it stays.
+//!
+//! Old history is deleted from one checkpoint to the next, because building a checkpoint in between would need a second
+//! copy of the store in memory. The folder is separate from `history`, whose files the default must never delete.
 
 use std::path::PathBuf;
 

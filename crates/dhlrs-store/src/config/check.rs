@@ -1,4 +1,6 @@
 //! A check: an invariant of the records that match a pattern.
+//!
+//! Checks are options of the process. If they were data in the store, a caller that may write the root could remove them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,4 +1,7 @@
 //! Derived values: their definition, their inputs, and their error types.
+//!
+//! Tracking the reads of a function, instead of declaring its inputs, would find a cycle only while it runs. A
+//! conditional read would also make the order of computation depend on the data.
 
 use std::fmt;
 

@@ -3,6 +3,8 @@
 //!
 //! *Routine* checkpoints follow the growth of the log, and determine how far it reaches back. An *extra* checkpoint only
 //! shortens the next start.
+//!
+//! If extra checkpoints pruned the log too, each restart would shorten the history.
 
 use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,7 @@
 //! The replay window in a checkpoint, so that watches resume after a start that replays no earlier log.
+//!
+//! Replaying the older log on demand would delay each reconnecting client, and need a second tree in memory. The price
+//! is about 10 MB per checkpoint for short values, and the encoding of `Changes` is a stored format.
 
 use std::sync::Arc;
 

@@ -2,6 +2,9 @@
 //!
 //! The store logs its revision when it meets a source. A record with an older bag node comes from an earlier source, unless
 //! the source has claimed it by writing an equal one.
+//!
+//! If the source compared instead, it would need the right to read, and a round trip for each new record. An attribute with
+//! the owner would appear in exports and copies, and a list of the earlier records would grow with the archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;

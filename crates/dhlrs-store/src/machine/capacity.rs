@@ -1,4 +1,7 @@
 //! Counts the memory of a store, and refuses the writes for which memory or disks have no room.
+//!
+//! The limit applies to a count, not to the resident size. That size does not fall after a removal, and includes the
+//! memory of an embedding program. The count omits requests in flight and pinned snapshots.
 
 use dhlrs_clock::Time;
 use dhlrs_wire::{Intent, Refusal, RefusalKind, WriteOrigin};

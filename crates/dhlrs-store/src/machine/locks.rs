@@ -1,5 +1,8 @@
 //! Locks. A lock is a bag of claims, and the first claim holds it. The claim of a `lock` has a TTL, and the claim of a
 //! `dlock` ends with its cluster session. The tree is the only queue, so the order outlasts a restart and an election.
+//!
+//! Waiters poll, outside their request sessions: a write that waits in a session would block the later writes of its
+//! process. Short polls also pass through proxies, and act as heartbeats. The claim's label makes a retry idempotent.
 
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};

@@ -1,5 +1,7 @@
 //! Records of a revision: for each node that it changed, the path and the new value as JSON. The records are meant for
 //! external programs that know nothing about stores.
+//!
+//! A list is one record, because the labels of its items have no order from which a reader could rebuild it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

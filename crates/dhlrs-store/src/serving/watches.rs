@@ -2,6 +2,9 @@
 //!
 //! The index of patterns finds the watches that a new change concerns, so the cost of a change depends only on its matches. A
 //! watch without flow-control credit falls behind. When it gets credit, it reads the changes from the replay window.
+//!
+//! Each watch is a stream of its own across all hops, so 1,000 watches behind one link cost 1,000 messages per change. With
+//! one event per link, each relay would need its own subscriptions and replay window, and could lose a change.
 
 mod branches;
 mod positions;

@@ -1,4 +1,7 @@
 //! The principals and reasons of the writes that this node accepts, as spans of a replica's events, or for the log.
+//!
+//! A principal is no field of an event, because that would reveal the names of users to every replica. Other stores log
+//! it in the commit group of its writes, so a power cut keeps both or neither.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -4,6 +4,9 @@
 //! A deadline is converted to monotonic time when this process learns of it, so later clock jumps do not move it. The
 //! stored wall-clock time (its *date*) is used at the next start, and is corrected when it no longer matches the
 //! monotonic time.
+//!
+//! No member of a cluster knows whose clock is right, and a late removal does less harm than an early one. So a leader only
+//! moves dates later.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound::{self, Excluded, Unbounded};

@@ -2,6 +2,9 @@
 //!
 //! The write is applied to head first, and taken back if a record fails. A batch is then applied again, without its edits
 //! of the failing records.
+//!
+//! The changes of a write name its records exactly, whereas testing edits would need a case for each kind of edit. The
+//! log holds only results, so a replay runs no checks.
 
 mod deadlines;
 

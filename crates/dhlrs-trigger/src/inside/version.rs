@@ -2,6 +2,8 @@
 //!
 //! A snapshot makes the next write copy each page that it touches. So a revision that changes one small branch keeps only the rows
 //! of that branch, and a commit group of such revisions needs just the snapshot that it publishes.
+//!
+//! The snapshots around a commit group cannot replace the rows, because two of its revisions may touch one branch.
 
 use std::sync::{Arc, OnceLock};
 

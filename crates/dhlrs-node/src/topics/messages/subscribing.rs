@@ -1,4 +1,8 @@
-//! The lasting subscriptions of a session. Decision 0128 gives the reasons for their options.
+//! The lasting subscriptions of a session.
+//!
+//! MQTT has one flag for "retained" and for "replayed". A lasting subscription asks for *Retain As Published* and for
+//! no replay, so its flag means "retained". Without that option, a waiting will, over which a replay must win, would
+//! look like a reading, over which it must not.
 
 use std::collections::BTreeSet;
 use std::slice;

@@ -1,4 +1,7 @@
 //! The revisions of a replayed span by path, so that the history of a branch needs no further replay.
+//!
+//! The index is built by the first read, and lives only in memory: a stored one would double the cost of each write. A
+//! filter for each batch of the log is not enough, because even one record needs the tree before it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

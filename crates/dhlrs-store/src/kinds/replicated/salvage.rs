@@ -3,6 +3,8 @@
 //! Only events are indispensable, and other replicas have them too. Intact events are kept, and the remaining events
 //! are fetched from other replicas. Sessions, revisions and forwards belong to this replica alone. They are discarded,
 //! and a new incarnation tells clients about the loss.
+//!
+//! Repairing the log in place would need a rule for the loss of each kind of record.
 
 use std::collections::{BTreeMap, BTreeSet};
 

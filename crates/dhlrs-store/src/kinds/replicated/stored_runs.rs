@@ -1,4 +1,7 @@
 //! The signed event batches that a replica keeps for its peers, and their size.
+//!
+//! The batches stay in memory. An index into the log's files would save a tenth of a replica's memory, but would add a
+//! second reader of the log, which races with pruning.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! Own facts: the state that rules keep in their store. Unlike conclusions, they cannot be computed again.
+//!
+//! Own facts have one writer and one log, so their writes need no precondition. In a source store, the queued snapshots
+//! would lack the rule's write: the readings 1 and 0 would leave the maximum 0. Followers copy the leader's facts,
+//! because a member that was down would compute other ones.
 
 use std::collections::BTreeSet;
 

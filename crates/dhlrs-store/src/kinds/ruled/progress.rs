@@ -3,6 +3,8 @@
 //! A source and a rule store have separate logs, so a crash can leave revisions in the source that the rules have not
 //! processed. A match may have begun and ended within those revisions. So the rule store logs its [`Progress`], a
 //! source keeps the newest revisions of its log, and the rules process the difference after a restart.
+//!
+//! If a source waited for the rules instead, each write would take two syncs in a row, and rules could block their sources.
 
 use std::sync::Arc;
 

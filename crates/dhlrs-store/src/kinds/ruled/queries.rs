@@ -1,5 +1,7 @@
 //! Queries about the rules. A read can specify `why`, `why_not`, `status`, `trial` or `evaluate` instead of a reducer
 //! name, and the answer is a small tree.
+//!
+//! With trees as answers, a new field needs no new version of a message. The names and labels are part of the interface.
 
 use std::collections::BTreeSet;
 

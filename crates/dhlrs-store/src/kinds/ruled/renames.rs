@@ -1,4 +1,7 @@
 //! Stores the names of the rules, so that a renamed rule finds its records even if a crash follows the change of the text.
+//!
+//! The old text cannot supply the former names, because the members of a cluster change their texts at different times. A
+//! rule cannot keep its first name in its keys either, because a new member knows only the present name.
 
 use dhlrs_bag::{GuardedEdit, Snapshot, Value};
 use dhlrs_rules::Rules;

@@ -3,6 +3,9 @@
 //! A write's reason marks it as a restore, so every member, replica, mirror and replay of the log finds the same matches. The
 //! records of those matches are marked too: if a leader fails before committing them, the next leader adds its own
 //! copies.
+//!
+//! A separate request to the rules could fail independently of the write. Pausing the rules would also skip the matches of
+//! other writers.
 
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, Name, Snapshot, Value};
 use dhlrs_wire::WritePurpose;

@@ -4,6 +4,9 @@
 //! source is itself a rule store, its snapshot must be derived from exactly the snapshots in the cut, at the same time.
 //! The rules therefore also track stores that they read only indirectly. If no source is a rule store, each revision is
 //! a cut.
+//!
+//! Waiting until a chain of rule stores is idle would miss short matches, and a busy store would stop all reactions.
+//! Unpublished trees would let a reader act on a result that a crash rolls back.
 
 mod queue;
 

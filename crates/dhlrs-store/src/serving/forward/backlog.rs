@@ -2,6 +2,9 @@
 //!
 //! New entries accumulate in the tail. A full tail becomes a chunk, which is written to the spool and evicted from
 //! memory until the reader approaches it. An outlet that keeps up never fills its tail.
+//!
+//! A retained log cannot replace the spool: a message is computed from the trees around its revision, so the log would
+//! have to be replayed. The price is that a queued change is written to disk twice.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

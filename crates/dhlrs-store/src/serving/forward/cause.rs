@@ -1,7 +1,9 @@
 //! The ids in a change's cause, which distinguish a copy from a reaction (an *answer*).
 //!
 //! Forwards and publications *copy* a change. Rules and triggers *answer* it. The 16 bytes of an id encode its
-//! role. Decision 0078 has the reasons.
+//! role. A copy must not return to the store and path where it began, but an answer to it must. The target drops such
+//! echoes, because leaving them out at the sender would change the counters of its messages. A shift ignores the order of
+//! steps, so a copy of `a.b` that returns as `b.a` counts as an echo.
 
 use std::ops::Range;
 

@@ -1,6 +1,9 @@
 //! Delivers the attached files of a forward. Each write waits until the target has the files that it refers to.
 //!
 //! Nothing of this is logged: a write that is sent again offers its files again, and the target resumes them.
+//!
+//! The source pushes, because a target that pulled would need rights at its source, and a route to it. The file goes
+//! first, so that no reader sees a record without its file. A large file therefore delays the later changes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

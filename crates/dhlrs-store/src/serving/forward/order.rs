@@ -3,6 +3,8 @@
 //! A *placement* is a move of a bag node to its own path, before or after a sibling. The target executes it only if the
 //! bag node is on the other side of that sibling, so the children of other writers stay where they are. A list that is
 //! sent itself needs no placements, because the ranks of its items are attributes.
+//!
+//! A placement names a sibling, because an index would be wrong beside the children of other writers.
 
 use std::collections::BTreeMap;
 

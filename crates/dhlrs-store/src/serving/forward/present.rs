@@ -3,6 +3,8 @@
 //! The first entry after the forward's beginning also holds the values before that change. The log and the spool therefore
 //! keep them like any change, at each member of a strong store. While there is no such entry, the newest tree has them.
 //! They form a leading message with the paths of the source, which is never sent and has no counter.
+//!
+//! If a restart sent the backlog without these values, the target would get parts of records.
 
 use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Precondition, Snapshot};
 use dhlrs_path::{Path, Pattern};

@@ -1,4 +1,7 @@
 //! The paths at which the target of a forward has refused changes. A comparison retries them with their latest content.
+//!
+//! A retry of only these paths is safe to repeat. An automatic repair of everything is not: after a restore of the
+//! source, it would replace the target's newer values.
 
 use std::collections::BTreeMap;
 

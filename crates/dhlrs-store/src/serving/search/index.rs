@@ -1,4 +1,6 @@
 //! Ordered indexes on one field of the records in a bag. The indexes track the published tree, and are never logged.
+//!
+//! A published tree is never rolled back, so rollbacks and merges need no code here.
 
 pub(super) mod entries;
 pub(super) mod walk;

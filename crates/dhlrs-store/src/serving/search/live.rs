@@ -1,5 +1,8 @@
 //! Live queries. The store sends a follower one notice when the follower's last result may be outdated, and the
 //! follower searches again. So nothing queues up for a slow follower.
+//!
+//! A stream of results would need its own pagination, flow control and access checks. A follower cannot test changes
+//! itself, because only the store knows a record's content before a write.
 
 mod group;
 mod query;

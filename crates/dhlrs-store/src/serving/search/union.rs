@@ -2,6 +2,9 @@
 //!
 //! A union stands in for a scan, and must give the notes on its own tests. So it is used only if the indexes prove that they have
 //! no type mismatch, and it yields its records in the order of a scan.
+//!
+//! Testing only the two ends of each index would miss a mismatch behind an `or`. In index order, a search would have to test
+//! every candidate before it knew its first page.
 
 use dhlrs_bag::{BagNode, marks};
 use dhlrs_rules::{Conditions, FieldTest};

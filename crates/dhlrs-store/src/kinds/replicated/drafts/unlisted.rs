@@ -9,6 +9,9 @@
 //! | has it, or shows the same with and without it | is dropped |
 //! | lacks it, or has it as void | becomes a draft, and is written again like any withdrawn one |
 //! | may or may not have it | becomes an uncertain draft, which only a person applies |
+//!
+//! A neighbour's acknowledgement proves nothing, because that neighbour may never reach the root-key node. Reapplying
+//! everything would resurrect removed bag nodes, and a list of all event ids in the checkpoint would grow for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 

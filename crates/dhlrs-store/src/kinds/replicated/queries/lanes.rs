@@ -1,4 +1,7 @@
 //! The queue of a replica's long reads.
+//!
+//! Indexes of the history would make these reads short, but every write would pay for them. A read that has begun runs
+//! to its end, and a shutdown waits for it.
 
 use std::collections::{BTreeMap, VecDeque};
 
