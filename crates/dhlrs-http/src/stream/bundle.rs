@@ -2,6 +2,8 @@
 //!
 //! The node keeps no state between requests. To follow one more URL, a client opens the stream again, with the last
 //! event ids that it received.
+//!
+//! If a stream accepted further requests, a proxy would have to route them all to the same member.
 
 use std::sync::Arc;
 

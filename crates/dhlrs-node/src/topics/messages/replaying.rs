@@ -1,8 +1,9 @@
 //! Brings the stores up to date with the retained messages of a broker.
 //!
-//! The replay comes from a second subscription at QoS 0, to an alias of the filter such as `a/+/#` for `a/+`. Its flag
-//! means "replayed". Mosquitto cuts a replay at QoS 1, and a second connection would take the session over at a broker
-//! that derives the client id from the login. Only an empty answer for a record's own topic proves that it is gone.
+//! The replay comes from a second subscription, to an alias of the filter such as `a/+/#` for `a/+`. Its flag means
+//! "replayed". It is unacknowledged, because Mosquitto cuts an acknowledged replay. A second connection would take the
+//! session over at a broker that derives the client id from the login. Only an empty answer for a record's own topic
+//! proves that it is gone.
 
 use std::collections::BTreeSet;
 use std::slice;
