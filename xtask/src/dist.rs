@@ -36,8 +36,10 @@ const SHIPPED: &[&str] = &[
     "Dockerfile",
     "LICENSE-APACHE",
     "LICENSE-MIT",
+    "bench/README.md",
     "clients/js",
     "clients/python",
+    "conformance/README.md",
     "crates/dhlrs-cli/tests/released/README.md",
     "crates/dhlrs-merge-testkit/examples",
     "crates/dhlrs-reducer/examples",
@@ -47,6 +49,7 @@ const SHIPPED: &[&str] = &[
     "docs",
     "examples",
     "packaging",
+    "xtask/README.md",
 ];
 
 /// The paths of the built packages.

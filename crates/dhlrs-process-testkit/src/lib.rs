@@ -15,8 +15,15 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
-//! The crate is internal, and promises no stable interface. Signals need `sh`, and memory figures need Linux.
-//! Servers that outlive a test belong to `dhlrs-broker-testkit`.
+//! A test follows these rules:
+//!
+//! - It waits with [`until`], [`eventually`] or [`poll_async`], never with a sleep. [`PATIENCE`] limits each wait.
+//! - It takes its size from [`repetitions()`], and its random numbers from [`Random`].
+//! - It listens on port 0. Any process may take a closed port, so a server that restarts reserves its port: with
+//!   `free_ports` of `dhlrs-broker-testkit`, or with `ports.js` or `ports.py` of the clients' tests.
+//! - It installs nothing. If it cannot run here, it calls `skip` or `skip_without` of `dhlrs-broker-testkit`, and returns.
+//!
+//! Signals need `sh`, and memory figures need Linux. Servers that outlive a test belong to `dhlrs-broker-testkit`.
 
 mod child;
 mod logs;

@@ -1,4 +1,7 @@
 //! The law of documents: after random edits through each interface, each interface reads what a plain model has.
+//!
+//! It runs one seed for each kind of store, and 20 with `DHLRS_LONG=1`. `DHLRS_SEED=7` runs only that seed.
+//! `clients/js-replica/test/law.test.js` does the same for a browser.
 
 mod changes;
 mod interfaces;

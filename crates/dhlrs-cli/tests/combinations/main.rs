@@ -2,7 +2,16 @@
 //!
 //! A [`case::Case`] takes one entry from each of five rows: `way_in`, `store`, `content`, `event` and `way_out`. After each
 //! write, the store and the read interface must match the plain tree in `model`. For a new feature, add an entry to its row, and
-//! add any unsupported pairs to `case::OBSTACLES`. `law` and `saves` use the same nodes and clients for documents.
+//! add each pair that it refuses to `case::OBSTACLES`, with words of the refusal, and to the list in `pairs`.
+//!
+//! A seed draws about 100 cases in which every possible pair of entries occurs; `--full` adds three seeds. A failure names its
+//! case, which runs alone like this. A `*` stands for each entry of a row.
+//!
+//! ```text
+//! DHLRS_CASE=Http,Rooted,Counter,Mark,Watch,7 RUST_LOG=info cargo test -p dhlrs-cli --test combinations every_pair
+//! ```
+//!
+//! `law` and `saves` use the same nodes and clients for documents. `limits` sends writes at and beyond the limits.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 /// Declares the entries of a row, and lists them in `ALL`.

@@ -1,6 +1,6 @@
 //! Continuously overwrites and clears a store with a root key. Measures its resource use, and the transfer to a new replica.
 //!
-//! CONTRIBUTING.md has the command for the full size.
+//! The full size is `DHLRS_EVENTS=3000000`.
 
 use std::fs;
 use std::path::Path;

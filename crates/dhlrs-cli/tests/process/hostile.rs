@@ -1,7 +1,9 @@
 //! A listening process, and thousands of peers that mean it no good.
 //!
 //! Each attack must be answered with a reason, be counted and logged, and leave no memory behind;
-//! after all of them a set works as if nothing had been. CONTRIBUTING.md has the command for 10,000 of each.
+//! after all of them a set works as if nothing had been.
+//!
+//! The full size is `DHLRS_HOSTILE_ROUNDS=10000 DHLRS_HOSTILE_MIB=1024 DHLRS_HOSTILE_AUTHORS=20000`.
 
 mod attack;
 mod peer;

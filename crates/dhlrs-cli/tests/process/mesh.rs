@@ -1,6 +1,6 @@
 //! Measures the guarantees of replication: bytes on the wire, and no data loss after kills.
 //!
-//! CONTRIBUTING.md has the command for the full size.
+//! The full size is `DHLRS_LINE_SETS=10000 DHLRS_KILLS=1000`.
 
 mod client;
 mod killed_writer;

@@ -1,6 +1,6 @@
 //! Measured guarantees of replicas: bytes on the wire, crashes without data loss, and malicious peers.
 //!
-//! `DHLRS_LINE_SETS` and `DHLRS_CRASHES` scale up the first two tests.
+//! The full size of the first two tests is `DHLRS_LINE_SETS=10000 DHLRS_CRASHES=1000`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! A replica whose log was damaged: what is whole is kept, the rest comes back from a peer.
+//!
+//! The full size is `DHLRS_FLIP_EVERY=1`.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,7 +1,7 @@
 //! Random histories of writes, restarts, backups, copies and machines that are cloned while they run. In the end each write
 //! shows, or gave way to a later one, or is a draft; and nothing shows that was replaced or removed.
 //!
-//! `DHLRS_HISTORIES` sets the number of histories.
+//! `DHLRS_HISTORIES` sets the number of histories. The full size is 4,000.
 
 use std::collections::BTreeSet;
 
