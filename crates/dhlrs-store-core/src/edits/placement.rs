@@ -2,6 +2,8 @@
 //!
 //! A *placement* is a move of a bag node to its own path, before or after a sibling. The target executes it only if the
 //! bag node is on the other side of that sibling, so the children of other writers stay where they are.
+//!
+//! A placement names a sibling, because an index would be wrong beside the children of other writers.
 
 use dhlrs_bag::{BagNode, Edit, Position, Tree, marks};
 use dhlrs_path::Step;
