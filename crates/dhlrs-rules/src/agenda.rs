@@ -18,6 +18,7 @@ mod succession;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::{Text, Timestamp};
+use dhlrs_expr::Expression;
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
@@ -25,11 +26,9 @@ use triomphe::Arc;
 
 use crate::{
     FunctionOptions, HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
-    expression::Expression,
     network::{KeyParts, NodeId, Slot, View},
     rules::Drops,
 };
-pub use choice::CALLS_MAX;
 pub(crate) use choice::{Chosen, Next};
 use failures::{Failure, Failures};
 use outbox::Outbox;

@@ -3,11 +3,10 @@
 mod actions;
 mod conditions;
 mod cycles;
-mod expressions;
 mod facts;
-pub(crate) mod formulas;
 mod joins;
 mod moments;
+mod names;
 mod per;
 mod writes;
 
@@ -16,16 +15,12 @@ use std::{collections::BTreeMap, fmt};
 pub(crate) use cycles::strong_parts;
 
 use dhlrs_bag::Text;
+use dhlrs_expr::{Checked, ExpressionChecker, Word, list_names};
 use dhlrs_path::check_label;
-use regex::Regex;
 
 use crate::{
-    FactType, FieldKind, Functions, MISTAKES_MAX, Mistake, MistakeKind, RULES_MAX, Rules,
-    RulesError, TEXT_BYTES_MAX,
-    parser::parse,
-    rules::Rule,
-    syntax::{RuleTree, Word},
-    value::{Builtin, Fallback},
+    FactType, MISTAKES_MAX, Mistake, MistakeKind, RULES_MAX, Rules, RulesError, TEXT_BYTES_MAX,
+    parser::parse, rules::Rule, syntax::RuleTree,
 };
 
 /// Where the facts of a rule set come from.
@@ -101,6 +96,9 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     if !checker.mistakes.is_empty() {
         return Err(refused(checker.mistakes));
     }
+    // The rows of a `from` are computed, so no fact arrives in their tables.
+    let mut lookups = checker.expressions.lookups;
+    lookups.retain(|(table, _), _| *table < checker.types.len());
     let is_own = |fact: &usize| {
         how == Use::Store
             && !checker.types[*fact].key.is_empty()
@@ -113,64 +111,27 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         text: Text::new(text),
         types: checker.types,
         rules,
-        warnings: checker.warnings,
-        calls: checker.calls,
-        unknown_zones: checker.unknown_zones,
+        warnings: checker.expressions.warnings,
+        calls: checker.expressions.calls,
+        unknown_zones: checker.expressions.unknown_zones,
         refusals: checker.refusals,
         former_names: BTreeMap::new(),
         clock: checker.clock,
-        lookups: checker.lookups,
+        lookups,
     })
 }
-
-/// The byte offset of a call that needs a function of the program, and the arguments that a [`Fallback`] of that name expects.
-pub(crate) type FirstCall = (usize, Option<&'static str>);
-
-pub(crate) fn unknown_function(
-    text: &str,
-    (at, expected): FirstCall,
-    name: &str,
-    functions: &Functions,
-) -> Mistake {
-    if let Some(expected) = expected {
-        return Mistake::new(
-            MistakeKind::Type,
-            text,
-            at,
-            format_args!("{name} takes {expected}"),
-        );
-    }
-    let mut known: Vec<&str> = Builtin::names().chain(["matches"]).collect();
-    let fallbacks = Fallback::ALL.into_iter().map(|(name, _)| name);
-    known.extend(fallbacks.filter(|name| Builtin::find(name).is_none()));
-    known.extend(functions.names());
-    let known = list(known.into_iter());
-    let message =
-        format_args!("there is no function \"{name}\"; there are these functions: {known}");
-    Mistake::new(MistakeKind::Name, text, at, message)
-}
-
-type Checked<T> = Result<T, Mistake>;
 
 struct Checker<'a> {
     text: &'a str,
     how: Use,
-    /// Whether the text is a formula, which cannot call the functions of a program.
-    is_formula: bool,
+    expressions: ExpressionChecker<'a>,
     types: Vec<FactType>,
     by_name: BTreeMap<Text, usize>,
     /// Types that rules emit, each with the fields that its first `emit` sets.
     emitted: BTreeMap<usize, Vec<Text>>,
-    calls: BTreeMap<Text, FirstCall>,
-    regexes: BTreeMap<Text, Regex>,
-    /// The bytes that remain for large regular expressions.
-    large_regex_bytes: usize,
     mistakes: Vec<Mistake>,
-    warnings: Vec<Mistake>,
-    unknown_zones: Vec<Mistake>,
     refusals: Vec<Mistake>,
     clock: Option<usize>,
-    lookups: BTreeMap<(usize, usize), FieldKind>,
 }
 
 impl<'a> Checker<'a> {
@@ -178,19 +139,13 @@ impl<'a> Checker<'a> {
         Self {
             text,
             how,
-            is_formula: false,
+            expressions: ExpressionChecker::new(text),
             types: Vec::new(),
             by_name: BTreeMap::new(),
             emitted: BTreeMap::new(),
-            calls: BTreeMap::new(),
-            regexes: BTreeMap::new(),
-            large_regex_bytes: crate::LARGE_REGEXES_BYTES_MAX,
             mistakes: Vec::new(),
-            warnings: Vec::new(),
-            unknown_zones: Vec::new(),
             refusals: Vec::new(),
             clock: None,
-            lookups: BTreeMap::new(),
         }
     }
 
@@ -214,7 +169,7 @@ impl<'a> Checker<'a> {
             return Ok(*index);
         }
         let text = &name.text;
-        let known = list(self.types.iter().map(|fact| fact.name.as_str()));
+        let known = list_names(self.types.iter().map(|fact| fact.name.as_str()));
         let message = match self.types.is_empty() {
             true => format!("there is no type \"{text}\"; add a line `fact {text}(…)`"),
             false => format!(
@@ -222,19 +177,6 @@ impl<'a> Checker<'a> {
             ),
         };
         self.wrong(MistakeKind::Name, name.at, message)
-    }
-
-    fn field_of(&self, fact: usize, name: &str, at: usize) -> Checked<usize> {
-        match self.types[fact].field(name) {
-            Some(index) => Ok(index),
-            None => self.wrong(MistakeKind::Name, at, self.no_field(fact, name)),
-        }
-    }
-
-    fn no_field(&self, fact: usize, name: &str) -> String {
-        let fact = &self.types[fact];
-        let known = has(fact.fields.iter().map(|field| field.name.as_str()));
-        format!("{} has no field \"{name}\"; {known}", fact.name)
     }
 
     fn rule_name(&mut self, name: &Word, names: &mut BTreeMap<Box<str>, usize>) {
@@ -259,21 +201,4 @@ impl<'a> Checker<'a> {
             }
         }
     }
-}
-
-fn has<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    match list(names) {
-        names if names.is_empty() => "it has none".to_owned(),
-        names => format!("it has {names}"),
-    }
-}
-
-/// Formats a list of names for a message, truncating a long list.
-fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    const NAMES_MAX: usize = 40;
-    let mut names: Vec<&str> = names.take(NAMES_MAX + 1).collect();
-    if names.len() > NAMES_MAX {
-        names[NAMES_MAX] = "…";
-    }
-    names.join(", ")
 }

@@ -1,12 +1,10 @@
 //! The labels of conclusions.
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{canonical, convert};
 use dhlrs_path::{Path, check_label};
 
-use crate::{
-    FactType,
-    value::{canonical, convert},
-};
+use crate::FactType;
 
 /// The maximum length in bytes of a string used as a label. A longer string is replaced by its hash.
 const TEXT_BYTES_MAX: usize = 200;

@@ -59,13 +59,8 @@ mod agenda;
 mod changes;
 mod check;
 mod error;
+mod exact_sum;
 mod explanation;
-mod expression;
-mod fact_type;
-mod formula;
-mod function_options;
-mod functions;
-mod key;
 mod label;
 mod limits;
 #[cfg(test)]
@@ -81,35 +76,32 @@ mod record;
 mod rules;
 mod step;
 mod syntax;
-mod tokens;
 mod type_mismatch;
-mod value;
 
-pub use agenda::{CALLS_MAX, CAUSES_MAX};
+pub use agenda::CAUSES_MAX;
 pub use changes::Changes;
-pub use error::{Mistake, MistakeKind, RulesError};
-pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot, Witness};
-pub use fact_type::{FactField, FactType, FieldKind, Origin, Source};
+pub use dhlrs_expr::{
+    ARGUMENT_BYTES_MAX, CALL_MS_MAX, CALLS_MAX, CATCH_UP_MS_MAX, EXPRESSION_DEPTH_MAX, FactField,
+    FactType, FieldKind, Fields, FunctionOptions, Functions, Key, LARGE_REGEXES_BYTES_MAX,
+    MISTAKES_MAX, Mistake, MistakeKind, Origin, Outcome, ParseKeyError, REGEX_BYTES_MAX,
+    REGEXES_MAX, Source, argument_of_bag, argument_to_json, is_document, unfit_argument,
+};
 #[doc(hidden)]
-pub use formula::{
+pub use dhlrs_expr::{
     CheckedRecord, ClaimCondition, Conditions, FieldTest, Formula, FormulaNote, RecordCheck,
     RecordField, SortOrder, value_order,
 };
-pub use function_options::FunctionOptions;
-pub use functions::Functions;
-pub use key::{Key, ParseKeyError};
+pub use error::RulesError;
+pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot, Witness};
 pub use limits::{
-    ARGUMENT_BYTES_MAX, CATCH_UP_MS_MAX, CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FAILED_CALLS_MAX,
-    FIELDS_MAX, KEY_FIELDS_MAX, LARGE_REGEXES_BYTES_MAX, MATCHES_MAX, MISTAKES_MAX,
-    PACED_CALLS_MAX, PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX, REGEXES_MAX, RULES_MAX,
-    TEXT_BYTES_MAX, WORD_BYTES_MAX,
+    CONDITIONS_MAX, FAILED_CALLS_MAX, FIELDS_MAX, KEY_FIELDS_MAX, MATCHES_MAX, PACED_CALLS_MAX,
+    PAIRS_MAX, REACTIONS_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
 };
 pub use options::Options;
 pub use outline::RuleOutline;
-pub use reaction::{Action, CALL_MS_MAX, Outcome, Reaction, RuleStatus, Transaction, Write};
+pub use reaction::{Action, Reaction, RuleStatus, Transaction, Write};
 pub use reasoner::{FactId, InsertError, Reasoner, Run, RunEnd};
 pub use record::{HaltReason, Halted, Record, RecordChange, RecordState};
 pub use rules::Rules;
-pub use step::{Conclusion, Fields, Step};
+pub use step::{Conclusion, Step};
 pub use type_mismatch::Misfit;
-pub use value::{argument_of_bag, argument_to_json, is_document, unfit_argument};

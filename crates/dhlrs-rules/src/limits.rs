@@ -19,24 +19,6 @@ pub const KEY_FIELDS_MAX: usize = 8;
 /// The maximum length of a type name or a field name, in bytes.
 pub const WORD_BYTES_MAX: usize = 100;
 
-/// The maximum nesting depth of parentheses, lists, calls and unary operators in an expression.
-pub const EXPRESSION_DEPTH_MAX: usize = 32;
-
-/// The maximum number of mistakes that one error reports.
-pub const MISTAKES_MAX: usize = 50;
-
-/// The maximum memory of one compiled regular expression, in bytes.
-pub const REGEX_BYTES_MAX: usize = 16 << 20;
-
-/// A regular expression that needs more bytes is large. Each repetition of `\w` needs about 50 KiB.
-pub(crate) const SMALL_REGEX_BYTES_MAX: usize = 256 << 10;
-
-/// The maximum memory of the large regular expressions of a rule set or a check, in bytes.
-pub const LARGE_REGEXES_BYTES_MAX: usize = 128 << 20;
-
-/// The maximum number of distinct regular expressions in a rule set.
-pub const REGEXES_MAX: usize = 200;
-
 /// The default limit on the matches and partial matches of a condition. Exceeding it stops the rule.
 pub const MATCHES_MAX: u64 = 1_000_000;
 
@@ -46,12 +28,6 @@ pub const PAIRS_MAX: u64 = 200_000_000;
 
 /// The default rate limit of a rule, in reactions per minute. A rule store uses it as the [pace](crate::Reasoner::set_pace).
 pub const REACTIONS_MAX: u64 = 1_000;
-
-/// The maximum size in bytes of the JSON of an object or a nested list that a call carries. A call with a larger one fails.
-pub const ARGUMENT_BYTES_MAX: usize = 256 << 10;
-
-/// The longest time in ms for which the call of a match waits for a replica to catch up.
-pub const CATCH_UP_MS_MAX: u64 = 600_000;
 
 /// The maximum number of records of failed calls whose matches have ended. Above this limit, the oldest record is
 /// removed.

@@ -7,14 +7,14 @@ mod compare;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use dhlrs_bag::{List, Text, Timestamp, Value};
+use dhlrs_expr::{Expression, Field, Scope, alike, convert, is_nan, row_order, total_order};
 
 use crate::{
     Functions, Rules,
     check::strong_parts,
-    expression::{Expression, Field, Scope},
+    exact_sum::ExactSum,
     label::{label, path},
     rules::{Condition, Holds, Reducer, Row, Rule, Select, Take, Test, Then},
-    value::{ExactSum, alike, convert, is_nan, row_order, total_order},
 };
 
 /// Facts by type and id.

@@ -24,6 +24,7 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::Expression;
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
@@ -37,7 +38,7 @@ pub(crate) use table::{Slot, Table};
 pub(crate) use times::latest;
 pub(crate) use view::{Tuple, View};
 
-use crate::{FactType, Functions, PAIRS_MAX, expression::Expression, type_mismatch::Faults};
+use crate::{FactType, Functions, PAIRS_MAX, type_mismatch::Faults};
 use node::{Node, Slots, State};
 pub(crate) use pairs::Exploded;
 use process::kept;

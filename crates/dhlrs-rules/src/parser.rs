@@ -1,45 +1,29 @@
-//! The parser for rule source. Reports one error per invalid statement.
+//! Parses `fact` declarations and rules. Reports one error per invalid statement.
 
-mod expressions;
-pub(crate) mod formulas;
-mod statements;
-
-use std::fmt;
+use dhlrs_expr::{LINE_ENDS, Parser, TokenKind, Word};
 
 use crate::{
-    MISTAKES_MAX, Mistake, MistakeKind,
-    syntax::{File, Word},
-    tokens::{Spelled, Token, tokens},
+    MISTAKES_MAX, Mistake,
+    syntax::{
+        ActionKind, ActionTree, ConditionKind, ConditionTree, Delay, FactLine, FieldTree, File,
+        PatternTree, PerItem, RowTree, RuleTree, Seconds, TakeTree,
+    },
 };
 
-/// Reserved words, which cannot be names.
-pub(crate) const RESERVED: [&str; 7] = ["and", "or", "not", "in", "true", "false", "null"];
+const ACTIONS: [&str; 6] = ["emit", "put", "set", "remove", "call", "log"];
 
-/// Whether `{name}` can name a step of a pattern.
-pub(crate) fn is_step_name(name: &str) -> bool {
-    name.starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
-}
+type Parsed<T> = Result<T, Mistake>;
 
 /// Parses the source into a syntax tree, with errors for the statements that were left out.
 pub(crate) fn parse(text: &str) -> Result<File, Vec<Mistake>> {
-    let tokens = tokens(text, false).map_err(|mistake| vec![mistake])?;
-    let mut parser = Parser {
-        text,
-        tokens,
-        next: 0,
-        depth: 0,
-        record: None,
-    };
+    let mut parser = Parser::new(text).map_err(|mistake| vec![mistake])?;
     let mut file = File::default();
     let mut mistakes = Vec::new();
     while !parser.is_at_end() && mistakes.len() < MISTAKES_MAX {
-        let start = parser.next;
-        if let Err(mistake) = parser.statement(&mut file) {
+        let start = parser.at();
+        if let Err(mistake) = parse_statement(&mut parser, &mut file) {
             mistakes.push(mistake);
-            parser.skip_to_statement(start);
+            skip_to_statement(&mut parser, text, start);
         }
     }
     match mistakes.is_empty() {
@@ -48,232 +32,277 @@ pub(crate) fn parse(text: &str) -> Result<File, Vec<Mistake>> {
     }
 }
 
-type Parsed<T> = Result<T, Mistake>;
-
-struct Parser<'a> {
-    text: &'a str,
-    // Invariant: the last token is `End`, and the parser never advances past it.
-    tokens: Vec<Spelled>,
-    next: usize,
-    /// The nesting depth of the current expression.
-    depth: usize,
-    /// `None` when parsing rules rather than a formula.
-    record: Option<formulas::Record<'a>>,
+/// Skips past the byte offset `start`, up to the next `fact` or `rule` at the start of a line.
+fn skip_to_statement(parser: &mut Parser<'_>, text: &str, start: usize) {
+    while !parser.is_at_end() {
+        let at = parser.at();
+        let begins_line = at > start && text[parser.previous_end()..at].contains(LINE_ENDS);
+        if begins_line && (parser.is_word(0, "fact") || parser.is_word(0, "rule")) {
+            return;
+        }
+        parser.skip();
+    }
 }
 
-impl<'a> Parser<'a> {
-    fn peek(&self) -> &Spelled {
-        self.ahead(0)
+fn parse_statement(parser: &mut Parser<'_>, file: &mut File) -> Parsed<()> {
+    if parser.take_word("fact") {
+        file.facts.push(parse_fact(parser)?);
+    } else if parser.take_word("rule") {
+        file.rules.push(parse_rule(parser)?);
+    } else {
+        return parser.expected("`fact` or `rule`");
     }
+    Ok(())
+}
 
-    fn ahead(&self, count: usize) -> &Spelled {
-        &self.tokens[(self.next + count).min(self.tokens.len() - 1)]
-    }
-
-    fn at(&self) -> usize {
-        self.peek().start
-    }
-
-    fn is_at_end(&self) -> bool {
-        self.peek().token == Token::End
-    }
-
-    fn skip(&mut self) {
-        self.next = (self.next + 1).min(self.tokens.len() - 1);
-    }
-
-    fn spelling(&self, count: usize) -> &'a str {
-        let token = self.ahead(count);
-        &self.text[token.start..token.end]
-    }
-
-    fn wrong<T>(&self, at: usize, message: impl fmt::Display) -> Parsed<T> {
-        Err(Mistake::new(MistakeKind::Syntax, self.text, at, message))
-    }
-
-    /// Returns an error stating that `what` was expected instead of the next token.
-    fn expected<T>(&self, what: impl fmt::Display) -> Parsed<T> {
-        let found = match self.peek().token {
-            Token::End => "unexpected end of the text".to_owned(),
-            _ => format!("found `{}`", brief(self.spelling(0))),
-        };
-        let remedy = if self.is_in_unquoted_text() {
-            "; a string needs double quotes"
+fn parse_fact(parser: &mut Parser<'_>) -> Parsed<FactLine> {
+    let name = parser.type_name()?;
+    let fields = parser.in_parentheses(parse_field)?;
+    let mut fact = FactLine {
+        name,
+        fields,
+        pattern: None,
+        key: None,
+        fresh: None,
+        time: None,
+    };
+    loop {
+        let at = parser.at();
+        let is_new = if parser.take_word("at") {
+            let pattern = parser.string("STORE/PATTERN")?;
+            fact.pattern.replace(pattern).is_none()
+        } else if parser.take_word("key") {
+            let key = parser.names("a field")?;
+            fact.key.replace(key).is_none()
+        } else if parser.take_word("fresh") {
+            let fresh = parse_duration(parser)?;
+            fact.fresh.replace(fresh).is_none()
+        } else if parser.take_word("time") {
+            let path = parser.string("the path of the time")?;
+            let zone = parser.take_word("in").then(|| parser.string("a time zone"));
+            fact.time.replace((path, zone.transpose()?)).is_none()
         } else {
-            self.remedy_for_foreign_syntax()
+            return Ok(fact);
         };
-        self.wrong(self.at(), format_args!("{found}; expected {what}{remedy}"))
-    }
-
-    /// Says what to write instead of a token that other rule languages have.
-    fn remedy_for_foreign_syntax(&self) -> &'static str {
-        match self.spelling(0) {
-            _ if self.record.is_some() => "",
-            "=" => "; compare with `==`, and bind a variable or pass a value with `:`",
-            "for" => {
-                "; to react only once a match has lasted 5 minutes, write `after 5m` after the rule's name"
-            }
-            "or" => {
-                "; write `or` inside one pattern, as in `Tank(level < 2 or level > 9)`, or write two rules"
-            }
-            "else" => {
-                "; write a second rule with the opposite condition, or use `choose(test, x, y)`"
-            }
-            "every" => "; to repeat, add a condition such as `exists Clock(minute(at) % 10 == 0)`",
-            _ => "",
-        }
-    }
-
-    /// Whether the next token looks like part of an unquoted string: a word that follows `==` or `!=` on the same line,
-    /// with only words in between.
-    fn is_in_unquoted_text(&self) -> bool {
-        let mut before = self.tokens[..self.next].iter();
-        let Some(sign) = before.rfind(|spelled| spelled.token != Token::Word) else {
-            return false;
-        };
-        let words = &self.text[sign.end..self.at()];
-        self.peek().token == Token::Word
-            && matches!(sign.token, Token::Sign("==" | "!="))
-            && !words.contains('\n')
-            && !matches!(
-                words.split_whitespace().next(),
-                Some("true" | "false" | "null")
-            )
-    }
-
-    fn is_sign(&self, count: usize, sign: &str) -> bool {
-        matches!(self.ahead(count).token, Token::Sign(found) if found == sign)
-    }
-
-    fn take_sign(&mut self, sign: &str) -> bool {
-        let is_there = self.is_sign(0, sign);
-        if is_there {
-            self.skip();
-        }
-        is_there
-    }
-
-    fn sign(&mut self, sign: &str) -> Parsed<()> {
-        match self.take_sign(sign) {
-            true => Ok(()),
-            false => self.expected(format_args!("`{sign}`")),
-        }
-    }
-
-    fn is_word(&self, count: usize, word: &str) -> bool {
-        self.ahead(count).token == Token::Word && self.spelling(count) == word
-    }
-
-    fn take_word(&mut self, word: &str) -> bool {
-        let is_there = self.is_word(0, word);
-        if is_there {
-            self.skip();
-        }
-        is_there
-    }
-
-    fn name(&mut self, what: &str) -> Parsed<Word> {
-        let spelling = self.spelling(0);
-        if self.peek().token != Token::Word {
-            return self.expected(what);
-        }
-        if spelling.starts_with(|first: char| first.is_ascii_uppercase()) {
-            return self.expected(format_args!("{what}, which must not begin with a capital"));
-        }
-        if RESERVED.contains(&spelling) || spelling == "now" {
-            return self.expected(format_args!("{what}; `{spelling}` is reserved"));
-        }
-        Ok(self.take())
-    }
-
-    fn type_name(&mut self) -> Parsed<Word> {
-        let is_type = self
-            .spelling(0)
-            .starts_with(|first: char| first.is_ascii_uppercase());
-        match self.peek().token {
-            Token::Word if is_type => Ok(self.take()),
-            _ => self.expected("a type, which must begin with a capital"),
-        }
-    }
-
-    fn take(&mut self) -> Word {
-        let word = Word {
-            at: self.at(),
-            text: self.spelling(0).into(),
-        };
-        self.skip();
-        word
-    }
-
-    fn string(&mut self, what: &str) -> Parsed<Word> {
-        let Token::Text(text) = self.peek().token.clone() else {
-            return self.expected(format_args!("{what} in double quotes"));
-        };
-        let at = self.at();
-        self.skip();
-        Ok(Word { at, text })
-    }
-
-    fn names(&mut self, what: &str) -> Parsed<Vec<Word>> {
-        let mut names = vec![self.name(what)?];
-        while self.take_sign(",") {
-            names.push(self.name(what)?);
-        }
-        Ok(names)
-    }
-
-    /// Parses a comma-separated list in parentheses.
-    fn in_parentheses<T>(
-        &mut self,
-        mut item: impl FnMut(&mut Self) -> Parsed<T>,
-    ) -> Parsed<Vec<T>> {
-        self.sign("(")?;
-        self.items(")", &mut item)
-    }
-
-    fn items<T>(
-        &mut self,
-        end: &str,
-        item: &mut impl FnMut(&mut Self) -> Parsed<T>,
-    ) -> Parsed<Vec<T>> {
-        let mut items = Vec::new();
-        if self.take_sign(end) {
-            return Ok(items);
-        }
-        loop {
-            items.push(item(self)?);
-            if self.take_sign(end) {
-                return Ok(items);
-            }
-            if !self.take_sign(",") {
-                return self.expected(format_args!("`,` or `{end}`"));
-            }
-        }
-    }
-
-    /// Skips at least one token, up to the next `fact` or `rule` at the start of a line.
-    fn skip_to_statement(&mut self, start: usize) {
-        self.depth = 0;
-        self.next = self.next.max(start + 1).min(self.tokens.len() - 1);
-        while !self.is_at_end() {
-            let before = self
-                .next
-                .checked_sub(1)
-                .map_or(0, |before| self.tokens[before].end);
-            let begins_line =
-                before == 0 || self.text[before..self.at()].contains(crate::tokens::LINE_ENDS);
-            if begins_line && (self.is_word(0, "fact") || self.is_word(0, "rule")) {
-                return;
-            }
-            self.skip();
+        if !is_new {
+            return parser.wrong(
+                at,
+                "this clause appears twice in one `fact` line; remove one",
+            );
         }
     }
 }
 
-fn brief(spelling: &str) -> String {
-    const CHARACTERS_MAX: usize = 30;
-    match spelling.char_indices().nth(CHARACTERS_MAX) {
-        Some((end, _)) => format!("{}…", &spelling[..end]),
-        None => spelling.to_owned(),
+fn parse_field(parser: &mut Parser<'_>) -> Parsed<FieldTree> {
+    let name = parser.name("a field")?;
+    let kind = match parser.take_sign(":") {
+        true => Some(parser.name("a value type")?),
+        false => None,
+    };
+    let from = match parser.take_sign("=") {
+        true => Some(parser.string("the path of the value")?),
+        false => None,
+    };
+    Ok(FieldTree { name, kind, from })
+}
+
+fn parse_duration(parser: &mut Parser<'_>) -> Parsed<Seconds> {
+    let TokenKind::Duration(ns) = parser.peek().token else {
+        return parser.expected("a duration like `10s`");
+    };
+    let at = parser.at();
+    parser.skip();
+    Ok(Seconds { at, ns })
+}
+
+fn parse_delay(parser: &mut Parser<'_>) -> Parsed<Delay> {
+    if parser.peek().token == TokenKind::Word && parser.is_sign(1, ".") {
+        return parser.expression().map(Delay::Field);
     }
+    parse_duration(parser).map(Delay::Fixed)
+}
+
+fn parse_rule(parser: &mut Parser<'_>) -> Parsed<RuleTree> {
+    let mut rule = RuleTree {
+        name: parser.string("the rule's name")?,
+        end: 0,
+        salience: None,
+        per: None,
+        after: None,
+        again: None,
+        conditions: Vec::new(),
+        actions: Vec::new(),
+    };
+    loop {
+        let at = parser.at();
+        let is_new = if parser.take_word("salience") {
+            rule.salience
+                .replace((at, parse_salience(parser)?))
+                .is_none()
+        } else if parser.take_word("per") {
+            rule.per.replace(parse_per(parser)?).is_none()
+        } else if parser.take_word("after") {
+            rule.after.replace(parse_delay(parser)?).is_none()
+        } else if parser.take_word("again") {
+            rule.again.replace(at).is_none()
+        } else {
+            break;
+        };
+        if !is_new {
+            return parser.wrong(at, "this clause appears twice in one rule; remove one");
+        }
+    }
+    if !parser.take_word("when") {
+        return parser.expected("`when`, then the conditions");
+    }
+    while !parser.is_word(0, "then") || parser.is_sign(1, ":") {
+        rule.conditions.push(parse_condition(parser)?);
+    }
+    if rule.conditions.is_empty() {
+        return parser.expected("a condition like `w: Well()`");
+    }
+    parser.skip();
+    while ACTIONS.iter().any(|action| parser.is_word(0, action)) {
+        rule.actions.push(parse_action(parser)?);
+    }
+    let ends = parser.is_at_end() || parser.is_word(0, "rule") || parser.is_word(0, "fact");
+    if rule.actions.is_empty() || !ends {
+        return parser.expected("an action: emit, put, set, remove, call or log");
+    }
+    rule.end = parser.previous_end();
+    Ok(rule)
+}
+
+fn parse_per(parser: &mut Parser<'_>) -> Parsed<Vec<PerItem>> {
+    let mut items = Vec::new();
+    while items.is_empty() || parser.take_sign(",") {
+        let variable = parser.name("a variable")?;
+        let field = parser
+            .take_sign(".")
+            .then(|| parser.name("a field"))
+            .transpose()?;
+        items.push(PerItem { variable, field });
+    }
+    Ok(items)
+}
+
+fn parse_salience(parser: &mut Parser<'_>) -> Parsed<i64> {
+    let sign = if parser.take_sign("-") { -1 } else { 1 };
+    let TokenKind::Int(number) = parser.peek().token else {
+        return parser.expected("an integer");
+    };
+    parser.skip();
+    Ok(sign * number)
+}
+
+fn parse_condition(parser: &mut Parser<'_>) -> Parsed<ConditionTree> {
+    let at = parser.at();
+    let is_named = parser.is_sign(1, ":");
+    let name = match is_named {
+        true => Some(parser.name("a variable")?),
+        false => None,
+    };
+    if is_named {
+        parser.skip();
+    }
+    let what = if is_named && parser.take_word("from") {
+        parse_from(parser)?
+    } else if is_named {
+        ConditionKind::Some(parse_pattern(parser)?)
+    } else if parser.take_word("not") {
+        ConditionKind::Not(parse_pattern(parser)?)
+    } else if parser.take_word("exists") {
+        ConditionKind::Exists(parse_pattern(parser)?)
+    } else if parser.take_word("if") {
+        ConditionKind::If(parser.expression()?)
+    } else if parser.is_word(0, "from") {
+        return parser.expected("a variable before it, as in `t: from …`");
+    } else if parser.peek().token == TokenKind::Word && parser.is_sign(1, "(") {
+        ConditionKind::Some(parse_pattern(parser)?)
+    } else {
+        return parser.expected("a condition, or `then`");
+    };
+    Ok(ConditionTree { at, name, what })
+}
+
+fn parse_pattern(parser: &mut Parser<'_>) -> Parsed<PatternTree> {
+    let name = parser.type_name()?;
+    let tests = parser.in_parentheses(Parser::expression)?;
+    Ok(PatternTree { name, tests })
+}
+
+fn parse_from(parser: &mut Parser<'_>) -> Parsed<ConditionKind> {
+    let pattern = parse_pattern(parser)?;
+    let by = match parser.take_word("by") {
+        true => parser.names("a field")?,
+        false => Vec::new(),
+    };
+    if !parser.take_word("take") {
+        return parser.expected("`take`, as in `take total = sum(amount)`");
+    }
+    let mut takes = vec![parse_take(parser)?];
+    while parser.take_sign(",") {
+        takes.push(parse_take(parser)?);
+    }
+    Ok(ConditionKind::From { pattern, by, takes })
+}
+
+fn parse_take(parser: &mut Parser<'_>) -> Parsed<TakeTree> {
+    let name = parser.name("a name for the result")?;
+    parser.sign("=")?;
+    let reducer = parser.name("sum, count, min, max, avg or list")?;
+    let arguments = parser.in_parentheses(Parser::expression)?;
+    Ok(TakeTree {
+        name,
+        reducer,
+        arguments,
+    })
+}
+
+fn parse_action(parser: &mut Parser<'_>) -> Parsed<ActionTree> {
+    let at = parser.at();
+    let what = if parser.take_word("emit") {
+        ActionKind::Emit(parse_type_row(parser)?)
+    } else if parser.take_word("put") {
+        ActionKind::Put(parse_type_row(parser)?)
+    } else if parser.take_word("set") {
+        let variable = parser.name("a variable")?;
+        parser.sign(".")?;
+        let field = parser.name("a field")?;
+        parser.sign("=")?;
+        let value = parser.expression()?;
+        ActionKind::Set {
+            variable,
+            field,
+            value,
+        }
+    } else if parser.take_word("remove") {
+        ActionKind::Remove(parser.name("a variable")?)
+    } else if parser.take_word("call") {
+        let name = parser.name("a function")?;
+        let function = parse_row(parser, name)?;
+        let into = match parser.take_word("into") {
+            true => Some(parse_type_row(parser)?),
+            false => None,
+        };
+        ActionKind::Call { function, into }
+    } else {
+        parser.skip();
+        ActionKind::Log(parser.expression()?)
+    };
+    Ok(ActionTree { at, what })
+}
+
+fn parse_type_row(parser: &mut Parser<'_>) -> Parsed<RowTree> {
+    let name = parser.type_name()?;
+    parse_row(parser, name)
+}
+
+fn parse_row(parser: &mut Parser<'_>, name: Word) -> Parsed<RowTree> {
+    let fields = parser.in_parentheses(|parser| {
+        let field = parser.name("a field")?;
+        parser.sign(":")?;
+        Ok((field, parser.expression()?))
+    })?;
+    Ok(RowTree { name, fields })
 }

@@ -3,12 +3,11 @@
 use std::fmt::{self, Write};
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{Builtin, Expression, Field};
 
 use crate::{
     Rules,
-    expression::{Expression, Field},
     rules::{Holds, Rule, Test},
-    value::Builtin,
 };
 
 /// Displays an expression of a rule. If `own` is set, fields at that position belong to the pattern's own fact.
@@ -67,7 +66,6 @@ impl fmt::Display for Printed<'_> {
             Expression::Now => f.write_str("now"),
             Expression::Field(field) => self.field(*field, f),
             Expression::Answer(name) => write!(f, "answer.{name}"),
-            Expression::Key(_) => f.write_str("key"),
             Expression::Call(function, items) => {
                 write!(f, "{}(", Builtin::name(*function))?;
                 self.list(items, ", ", f)?;

@@ -1,12 +1,9 @@
-//! The reaction that a match requests, and its outcome.
+//! The reaction that a match requests.
 
 use dhlrs_bag::{Text, Timestamp, Value};
 use dhlrs_path::Path;
 
 use crate::{Fields, Key, Record};
-
-/// The default timeout of a call, in ms. On timeout, the caller reports [`Outcome::NoAnswer`].
-pub const CALL_MS_MAX: u64 = 300_000;
 
 /// The reaction of one match.
 #[derive(Clone, PartialEq, Debug)]
@@ -85,54 +82,6 @@ pub enum Write {
     Remove {
         /// The fact's id.
         id: Text,
-    },
-}
-
-/// The outcome of a reaction.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum Outcome {
-    /// The transaction is on disk, as this revision of its store.
-    Written {
-        /// The revision.
-        revision: u64,
-    },
-    /// A precondition failed, because data that the match read has changed. The reaction is retried if the match still
-    /// holds.
-    Changed,
-    /// The store cannot be written now.
-    Unavailable,
-    /// The store has no room for the write. The rule retries it after a pause, while other rules keep writing.
-    Full {
-        /// The error.
-        why: Text,
-    },
-    /// The function has answered.
-    Answered {
-        /// The answer: JSON, or any other text.
-        answer: Text,
-    },
-    /// The function failed, or took too long. The call is retried after a pause.
-    NoAnswer {
-        /// The error.
-        why: Text,
-    },
-    /// The function failed, and has asked for a pause before the call is retried.
-    RetryAfter {
-        /// The error.
-        why: Text,
-        /// The pause, in ms.
-        pause_ms: u64,
-    },
-    /// The function works, but the recipient of this call is absent. The call is retried, and other calls do not pause.
-    Unreceived {
-        /// The error.
-        why: Text,
-    },
-    /// The store or the function rejected the reaction permanently.
-    Refused {
-        /// The error.
-        why: Text,
     },
 }
 

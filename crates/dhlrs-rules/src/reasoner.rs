@@ -15,6 +15,7 @@ mod why_not;
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::{MismatchKind, convert, flat};
 
 pub use standalone::{FactId, InsertError, Run, RunEnd};
 
@@ -25,8 +26,6 @@ use crate::{
     label::{label, path},
     network::{Network, Planned},
     rules::Then,
-    type_mismatch::Problem,
-    value::{convert, flat},
 };
 
 /// A rule set, the facts that it reads, and everything derived from them.
@@ -262,7 +261,7 @@ impl Reasoner {
                     continue;
                 }
                 *value = convert(std::mem::take(value), field.kind).unwrap_or_else(|| {
-                    self.note_misfit(change, (fact, index), Problem::Conversion(field.kind));
+                    self.note_misfit(change, (fact, index), MismatchKind::Conversion(field.kind));
                     Value::Null
                 });
             }

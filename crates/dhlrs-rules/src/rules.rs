@@ -5,13 +5,11 @@ mod renames;
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::Text;
+use dhlrs_expr::{Expression, FirstCall, last_line, tokens, unknown_function};
 
 use crate::{
     FactType, FieldKind, Functions, MISTAKES_MAX, Mistake, RulesError,
     check::{self, Use},
-    expression::Expression,
-    syntax::Comparison,
-    tokens::{last_line, tokens},
 };
 
 /// A validated rule set: its fact types and rules.
@@ -40,7 +38,7 @@ pub struct Rules {
     pub(crate) rules: Vec<Rule>,
     pub(crate) warnings: Vec<Mistake>,
     /// The functions that the program must supply.
-    pub(crate) calls: BTreeMap<Text, check::FirstCall>,
+    pub(crate) calls: BTreeMap<Text, FirstCall>,
     /// The types of own facts.
     pub(crate) own: BTreeSet<usize>,
     /// Literal time zones that are unknown. They are among the warnings too.
@@ -393,7 +391,7 @@ impl Rules {
         let mistakes: Vec<Mistake> = unknown
             .into_iter()
             .take(MISTAKES_MAX)
-            .map(|(at, name)| check::unknown_function(&self.text, at, name, functions))
+            .map(|(at, name)| unknown_function(&self.text, at, name, functions))
             .collect();
         self.refuse(mistakes)
     }
@@ -453,18 +451,5 @@ impl Actions {
             values.extend(call.into.iter().flat_map(|row| row.values.iter().flatten()));
         }
         values
-    }
-}
-
-impl Comparison {
-    /// The comparison with its sides exchanged.
-    pub(crate) const fn mirrored(self) -> Self {
-        match self {
-            Self::Less => Self::Greater,
-            Self::AtMost => Self::AtLeast,
-            Self::Greater => Self::Less,
-            Self::AtLeast => Self::AtMost,
-            other => other,
-        }
     }
 }

@@ -1,8 +1,8 @@
 //! The output of a step.
 
-use dhlrs_bag::{Text, Value};
+use dhlrs_bag::Text;
 
-use crate::{Halted, RecordChange};
+use crate::{Fields, Halted, RecordChange};
 
 /// The changes produced by one step. The caller commits them as one revision.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -30,9 +30,6 @@ pub struct Conclusion {
     /// The fields after the step; `None` if the conclusion was removed.
     pub new: Option<Fields>,
 }
-
-/// Field names and values, in the order of the `fact` declaration.
-pub type Fields = Vec<(Text, Value)>;
 
 impl Step {
     /// Whether nothing has changed.

@@ -1,13 +1,6 @@
 //! The syntax tree of rule source. Names are unresolved, and carry their byte offsets.
 
-use dhlrs_bag::{Decimal, Value};
-
-/// A name, and the byte offset at which it begins.
-#[derive(Clone, Debug)]
-pub(crate) struct Word {
-    pub(crate) at: usize,
-    pub(crate) text: Box<str>,
-}
+use dhlrs_expr::{SyntaxNode, Word};
 
 #[derive(Debug, Default)]
 pub(crate) struct File {
@@ -43,13 +36,13 @@ pub(crate) struct Seconds {
 #[derive(Debug)]
 pub(crate) enum Delay {
     Fixed(Seconds),
-    Field(Node),
+    Field(SyntaxNode),
 }
 
 impl Delay {
     pub(crate) const fn at(&self) -> usize {
         match self {
-            Self::Fixed(Seconds { at, .. }) | Self::Field(Node { at, .. }) => *at,
+            Self::Fixed(Seconds { at, .. }) | Self::Field(SyntaxNode { at, .. }) => *at,
         }
     }
 }
@@ -86,7 +79,7 @@ pub(crate) enum ConditionKind {
     Some(PatternTree),
     Not(PatternTree),
     Exists(PatternTree),
-    If(Node),
+    If(SyntaxNode),
     From {
         pattern: PatternTree,
         by: Vec<Word>,
@@ -97,14 +90,14 @@ pub(crate) enum ConditionKind {
 #[derive(Debug)]
 pub(crate) struct PatternTree {
     pub(crate) name: Word,
-    pub(crate) tests: Vec<Node>,
+    pub(crate) tests: Vec<SyntaxNode>,
 }
 
 #[derive(Debug)]
 pub(crate) struct TakeTree {
     pub(crate) name: Word,
     pub(crate) reducer: Word,
-    pub(crate) arguments: Vec<Node>,
+    pub(crate) arguments: Vec<SyntaxNode>,
 }
 
 #[derive(Debug)]
@@ -120,91 +113,19 @@ pub(crate) enum ActionKind {
     Set {
         variable: Word,
         field: Word,
-        value: Node,
+        value: SyntaxNode,
     },
     Remove(Word),
     Call {
         function: RowTree,
         into: Option<RowTree>,
     },
-    Log(Node),
+    Log(SyntaxNode),
 }
 
 /// `NAME(field: expression, …)`
 #[derive(Debug)]
 pub(crate) struct RowTree {
     pub(crate) name: Word,
-    pub(crate) fields: Vec<(Word, Node)>,
-}
-
-/// An expression, and the byte offset at which it begins.
-#[derive(Debug)]
-pub(crate) struct Node {
-    pub(crate) at: usize,
-    pub(crate) tree: Tree,
-}
-
-/// Operators of equal precedence form a flat list, so that a long sum is not a deep tree.
-#[derive(Debug)]
-pub(crate) enum Tree {
-    Value(Value),
-    /// A fractional literal: a Float or a Decimal, depending on the other operand.
-    Number(f64, Option<Decimal>),
-    Now,
-    Name(Box<str>),
-    Member(Word, Word),
-    Call(Word, Vec<Node>),
-    List(Vec<Node>),
-    Negative(Box<Node>),
-    Not(Box<Node>),
-    Row(Box<Node>, Vec<(Operator, Node)>),
-    Compare(Comparison, Box<[Node; 2]>),
-    All(Vec<Node>),
-    Any(Vec<Node>),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Operator {
-    Add,
-    Subtract,
-    Multiply,
-    Divide,
-    Remainder,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum Comparison {
-    Equal,
-    Unequal,
-    Less,
-    AtMost,
-    Greater,
-    AtLeast,
-    In,
-}
-
-impl Comparison {
-    pub(crate) const fn spelling(self) -> &'static str {
-        match self {
-            Self::Equal => "==",
-            Self::Unequal => "!=",
-            Self::Less => "<",
-            Self::AtMost => "<=",
-            Self::Greater => ">",
-            Self::AtLeast => ">=",
-            Self::In => "in",
-        }
-    }
-}
-
-impl Operator {
-    pub(crate) const fn spelling(self) -> &'static str {
-        match self {
-            Self::Add => "+",
-            Self::Subtract => "-",
-            Self::Multiply => "*",
-            Self::Divide => "/",
-            Self::Remainder => "%",
-        }
-    }
+    pub(crate) fields: Vec<(Word, SyntaxNode)>,
 }

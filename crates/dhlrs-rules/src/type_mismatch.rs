@@ -7,7 +7,9 @@ use std::{
 
 use dhlrs_bag::{Text, Value, formats::value_to_json};
 
-use crate::{FieldKind, printing::cut, value::is_document};
+use dhlrs_expr::{MismatchKind, is_document};
+
+use crate::printing::cut;
 
 /// The maximum size in bytes of a value in an example.
 const VALUE_BYTES_MAX: usize = 100;
@@ -49,19 +51,6 @@ pub(crate) struct Counted {
     pub(crate) is_reported: bool,
 }
 
-/// The reason why a value does not match its type.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Problem {
-    /// The value cannot be converted to this kind.
-    Conversion(FieldKind),
-    /// The value is compared with a value of this kind.
-    Comparison(FieldKind),
-    /// The value is the delay of a rule, and is not a duration.
-    Delay,
-    /// The value is the time of a fact, and is unreadable, implausible or earlier than the previous one.
-    Time,
-}
-
 impl Faults {
     /// Counts a mismatched value. `id` identifies the value's fact, and may be empty.
     #[cold]
@@ -70,9 +59,9 @@ impl Faults {
         field: Option<(u32, u32)>,
         id: &str,
         value: &Value,
-        problem: Problem,
+        problem: MismatchKind,
     ) {
-        let is_comparison = matches!(problem, Problem::Comparison(_));
+        let is_comparison = matches!(problem, MismatchKind::Comparison(_));
         if !is_comparison {
             self.nulls.set(self.nulls.get() + 1);
         }
@@ -93,32 +82,25 @@ impl Faults {
     }
 }
 
-/// Whether one kind is text, and the other a number or a timestamp. Such values look alike but are never equal.
-#[inline]
-pub(crate) fn is_mixed(a: FieldKind, b: FieldKind) -> bool {
-    let is_measure = |kind: FieldKind| kind.is_number() || kind == FieldKind::Timestamp;
-    a == FieldKind::Text && is_measure(b) || b == FieldKind::Text && is_measure(a)
-}
-
-fn example(id: &str, value: &Value, problem: Problem) -> Text {
+fn example(id: &str, value: &Value, problem: MismatchKind) -> Text {
     let shown = cut(&value_to_json(value), VALUE_BYTES_MAX);
     let (own, at) = (value.type_name(), if id.is_empty() { "" } else { " at " });
     Text::from(match problem {
-        Problem::Time => format!(
+        MismatchKind::Time => format!(
             "{shown}{at}{id} is not a time since 2000 and between the fact's previous time and its arrival, so delays \
              count by the arrival; a local time needs a zone, as in `time \"Time\" in \"Europe/Berlin\"`"
         ),
         _ if is_document(value) => {
             format!("the object{at}{id} can only be passed to a call, and counts as null here")
         }
-        Problem::Conversion(kind) => format!(
+        MismatchKind::Conversion(kind) => format!(
             "the {own} {shown}{at}{id} cannot be converted to {}, and counts as null",
             kind.name()
         ),
-        Problem::Delay => format!(
+        MismatchKind::Delay => format!(
             "{shown}{at}{id} is neither seconds nor a text like \"5m\", so the rule reacts without a delay"
         ),
-        Problem::Comparison(kind) => format!(
+        MismatchKind::Comparison(kind) => format!(
             "the {own} {shown}{at}{id} is compared with a value of type {}, so it is neither equal to, less than \
              nor greater than that value; declare the field's type in its `fact` line",
             kind.name()

@@ -1,8 +1,8 @@
 //! Rule stores, and the functions that their rules call.
 
 use dhlrs_engine::Input;
+use dhlrs_expr::{Fields, Outcome};
 use dhlrs_path::StoreName;
-use dhlrs_rules::{Fields, Outcome};
 use dhlrs_store::{ErrandId, Mirroring, Ruling};
 
 use crate::cluster::Cluster;

@@ -131,7 +131,7 @@ pub use {
 };
 // Programs find the types that they need from these at the top of this crate.
 #[doc(hidden)]
-pub use {dhlrs_feed as feed, dhlrs_wire as wire};
+pub use {dhlrs_expr as expr, dhlrs_feed as feed, dhlrs_wire as wire};
 
 pub use dhlrs_bag::{
     Attributes, Bag, Branch, Change, ChangeKind, Content, Decimal, Edit, GuardedEdit, Label, Name,

@@ -4,9 +4,9 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
+use dhlrs_expr::{FunctionOptions, Outcome};
 use dhlrs_node::{WorkRequest, WorkerPoll};
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{FunctionOptions, Outcome};
 use dhlrs_wire::access::Principal;
 use serde::Deserialize;
 

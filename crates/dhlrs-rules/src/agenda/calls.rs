@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_bag::{Text, Timestamp};
+use dhlrs_expr::is_unfit;
 
 use super::{
     Agenda, Call, Chosen, Debt, FAILING_NS_MAX, Failure, Group, Now, Spelled, State,
     outbox::record_key,
 };
-use crate::{
-    Key, Outcome, Record, RecordState, printing::cut, reaction::call_key, value::is_unfit,
-};
+use crate::{Key, Outcome, Record, RecordState, printing::cut, reaction::call_key};
 
 /// The maximum size in bytes of an error message or an argument list, as shown in a record or a warning.
 const SHOWN_BYTES_MAX: usize = 1_000;
@@ -137,9 +136,7 @@ impl Agenda {
                 self.outbox.answered(&function);
                 (why, 0)
             }
-            Outcome::Written { .. } | Outcome::Changed | Outcome::Unavailable => {
-                (Text::new("the function is unavailable"), 0)
-            }
+            _ => (Text::new("the function is unavailable"), 0),
         };
         let (why, time) = (cut(&why, SHOWN_BYTES_MAX), now.view.now.as_ns());
         self.note_error(&rule, Some(why.clone()));

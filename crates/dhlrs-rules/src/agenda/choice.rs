@@ -6,12 +6,9 @@ use dhlrs_bag::Timestamp;
 
 use super::{Agenda, Call, Now, Reacting, Standing, State, Target, Wait};
 use crate::{
-    Key,
+    CALLS_MAX, Key,
     network::{Slot, View},
 };
-
-/// The default [limit](crate::FunctionOptions::calls_max) on the concurrent calls of one function.
-pub const CALLS_MAX: usize = 16;
 
 /// The next reaction to execute.
 #[derive(Debug)]

@@ -1,16 +1,10 @@
 //! The delays of matches. A jump of the clock does not change their length.
 
 use dhlrs_bag::{Timestamp, Value};
+use dhlrs_expr::{MismatchKind, Scope, TokenKind, convert, tokens};
 
 use super::{Agenda, Manner, Now, SECOND_NS, State, Wait};
-use crate::{
-    FieldKind, Key, RecordState,
-    expression::Scope,
-    network::Tuple,
-    tokens::{Token, tokens},
-    type_mismatch::Problem,
-    value::convert,
-};
+use crate::{FieldKind, Key, RecordState, network::Tuple};
 
 impl Manner {
     pub(super) const fn waits(&self) -> bool {
@@ -24,7 +18,7 @@ impl Manner {
         };
         let value = after.value(tuple);
         duration_ns(&value).unwrap_or_else(|| {
-            tuple.misfit(after, &value, Problem::Delay);
+            tuple.misfit(after, &value, MismatchKind::Delay);
             0
         })
     }
@@ -35,7 +29,7 @@ fn duration_ns(value: &Value) -> Option<i64> {
         return (seconds >= 0.0).then(|| (seconds * SECOND_NS as f64).round() as i64);
     }
     match &tokens(value.as_text()?, false).ok()?[..] {
-        [word, _end] if let Token::Duration(ns) = word.token => Some(ns),
+        [word, _end] if let TokenKind::Duration(ns) = word.token => Some(ns),
         _ => None,
     }
 }

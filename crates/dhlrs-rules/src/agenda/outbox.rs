@@ -10,7 +10,7 @@ use std::{
 use dhlrs_bag::{Text, Timestamp};
 
 use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
-use crate::{Fields, FunctionOptions, Key};
+use crate::{Fields, FunctionOptions, Key, label::encode_text};
 
 /// Calls to a function are paused after this many different calls have failed in a row.
 const FAILURES_BEFORE_REST: u32 = 5;
@@ -36,6 +36,25 @@ pub(crate) struct Call {
     pub(crate) logs: Vec<Text>,
     /// The chain of rules whose reactions caused the call, including the rule that makes the call.
     pub(crate) causes: Vec<Text>,
+}
+
+impl Call {
+    /// Returns a key that is equal for the calls that must keep their order.
+    fn sequence(&self, options: &FunctionOptions) -> Key {
+        let Some(topic) = &options.topic else {
+            return Key::of(&[&self.subject.as_bytes()[..], self.function.as_bytes()].concat());
+        };
+        let mut bytes = topic.shape.as_bytes().to_vec();
+        for wanted in topic.arguments.iter().flatten() {
+            let mut arguments = self.arguments.iter();
+            if let Some((_, value)) =
+                arguments.find(|(name, _)| Key::of(name.as_bytes()) == *wanted)
+            {
+                encode_text(&value.to_string(), &mut bytes);
+            }
+        }
+        Key::of(&bytes)
+    }
 }
 
 /// Pending calls, keyed by their record keys.
@@ -169,7 +188,7 @@ impl Outbox {
         }
         self.added = self.next_number().max(call.number);
         let number = self.added;
-        let sequence = self.options(&call.function).sequence_of(&call);
+        let sequence = call.sequence(&self.options(&call.function));
         let place = match self.head(sequence) {
             Some(_) => CallStage::Behind,
             None => CallStage::Lane,

@@ -105,10 +105,6 @@ impl Agenda {
                 self.rules[index].recent.pop_back();
                 self.try_again(now, key, None);
             }
-            Outcome::Unavailable => {
-                self.pause(target, time);
-                self.try_again(now, key, None);
-            }
             Outcome::NoAnswer { why }
             | Outcome::RetryAfter { why, .. }
             | Outcome::Unreceived { why } => {
@@ -116,6 +112,11 @@ impl Agenda {
                 self.try_again(now, key, Some(why));
             }
             Outcome::Refused { why } => self.refused(now, key, rule, why),
+            // The store is unavailable.
+            _ => {
+                self.pause(target, time);
+                self.try_again(now, key, None);
+            }
         }
     }
 

@@ -1,14 +1,20 @@
 //! Checks the actions of a rule: conclusions, or one reaction.
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{Expression, SyntaxNode, Word};
 use dhlrs_path::PatternStep;
 
-use super::{Checked, Checker, Use, conditions::names, expressions::Names, list, moments::has_now};
+use super::{
+    Checked, Checker, Use,
+    conditions::names,
+    list_names,
+    moments::has_now,
+    names::{Names, field_of, place_of},
+};
 use crate::{
     FieldKind, MISTAKES_MAX, MistakeKind, Origin,
-    expression::Expression,
     rules::{Action, Actions, Call, Holds, Row, Rule, Then},
-    syntax::{ActionKind, ActionTree, Delay, Node, RowTree, RuleTree, Word},
+    syntax::{ActionKind, ActionTree, Delay, RowTree, RuleTree},
 };
 
 pub(super) fn then(checker: &mut Checker<'_>, tree: &RuleTree, rule: &Rule) -> Checked<Then> {
@@ -107,7 +113,7 @@ impl Checker<'_> {
         if let Some(known) = self.emitted.get(&row.fact)
             && *known != fields
         {
-            let known = list(known.iter().map(Text::as_str));
+            let known = list_names(known.iter().map(Text::as_str));
             let message = format_args!(
                 "every rule that produces a {} must name the same fields, but another rule names {known}",
                 fact.name
@@ -126,14 +132,17 @@ impl Checker<'_> {
                 Expression::Field(_) | Expression::Value(_) | Expression::Number(_)
             )
         };
-        if fact.key.is_empty() && values.any(is_computed) && self.warnings.len() < MISTAKES_MAX {
+        if fact.key.is_empty()
+            && values.any(is_computed)
+            && self.expressions.warnings.len() < MISTAKES_MAX
+        {
             let message = format!(
                 "{0} has no key, so each new value of a computed field creates a separate conclusion; add `key …` \
                  to `fact {0}`",
                 fact.name
             );
             let warning = self.mistake(MistakeKind::Warning, tree.name.at, message);
-            self.warnings.push(warning);
+            self.expressions.warnings.push(warning);
         }
         Ok(row)
     }
@@ -142,7 +151,7 @@ impl Checker<'_> {
         let fact = self.type_named(&tree.name)?;
         let mut values = vec![None; self.types[fact].fields.len()];
         for (name, node) in &tree.fields {
-            let index = self.field_of(fact, &name.text, name.at)?;
+            let index = field_of(self.text, &self.types[fact], &name.text, name.at)?;
             let value = self.value_for(fact, index, node, names)?;
             if values[index].replace(value).is_some() {
                 let message = format_args!("\"{}\" appears twice; remove one", name.text);
@@ -156,7 +165,7 @@ impl Checker<'_> {
         &mut self,
         fact: usize,
         index: usize,
-        node: &Node,
+        node: &SyntaxNode,
         names: &Names<'_>,
     ) -> Checked<Expression> {
         let (value, kind) = self.expression(node, names)?;
@@ -205,7 +214,7 @@ impl Checker<'_> {
                 value,
             } => {
                 let (place, fact) = self.written(variable, rule)?;
-                let index = self.field_of(fact, &field.text, field.at)?;
+                let index = field_of(self.text, &self.types[fact], &field.text, field.at)?;
                 if matches!(self.types[fact].fields[index].origin, Origin::Step(_)) {
                     let message = "cannot set this field, because it is a step of the path that \
                                    identifies the fact; use `put` and `remove`";
@@ -265,7 +274,7 @@ impl Checker<'_> {
     // Resolves the target variable of `set` or `remove` to its position in the match, and checks that the fact is
     // writable.
     fn written(&self, variable: &Word, rule: &Rule) -> Checked<(u32, usize)> {
-        let place = self.place(variable, &rule.places)?;
+        let place = place_of(self.text, variable, &rule.places)?;
         let Holds::Fact(fact) = rule.places[place].holds else {
             let message = format_args!(
                 "`{}` is computed, and cannot be written; write its source facts instead",

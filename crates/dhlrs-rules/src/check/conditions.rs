@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Text;
+use dhlrs_expr::{Expression, SyntaxNode, Word};
 
 use super::{
-    Checked, Checker, actions,
-    expressions::Names,
-    joins,
+    Checked, Checker, actions, joins,
     moments::{self, Reach},
+    names::{Names, field_of},
 };
 use crate::{
     CONDITIONS_MAX, FieldKind, MistakeKind,
-    expression::Expression,
     rules::{Condition, Drops, Holds, MatchedFact, Reducer, Rule, Select, Take, Test, Then},
-    syntax::{ConditionKind, ConditionTree, Delay, Node, PatternTree, RuleTree, TakeTree, Word},
+    syntax::{ConditionKind, ConditionTree, Delay, PatternTree, RuleTree, TakeTree},
 };
 
 pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> {
@@ -68,7 +67,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
 }
 
 impl Checker<'_> {
-    fn delay(&mut self, node: &Node, rule: &Rule) -> Checked<Expression> {
+    fn delay(&mut self, node: &SyntaxNode, rule: &Rule) -> Checked<Expression> {
         let (delay, kind) = self.expression(node, &names(rule, None))?;
         if kind.meets(FieldKind::Number) || kind == FieldKind::Text {
             return Ok(delay);
@@ -141,7 +140,7 @@ impl Checker<'_> {
     fn parts(
         &self,
         test: Expression,
-        node: &Node,
+        node: &SyntaxNode,
         names: &Names<'_>,
         reach: Reach,
     ) -> Checked<Vec<Expression>> {
@@ -169,7 +168,7 @@ impl Checker<'_> {
         let mut fields: Vec<(Text, FieldKind)> = Vec::new();
         let mut indices = Vec::new();
         for name in by {
-            let index = self.field_of(fact, &name.text, name.at)?;
+            let index = field_of(self.text, &self.types[fact], &name.text, name.at)?;
             self.new_field(name, &fields)?;
             fields.push((Text::new(&name.text), self.types[fact].fields[index].kind));
             indices.push(index);

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use dhlrs_expr::Expression;
+
 use super::Checker;
 use crate::{
     MistakeKind,
-    expression::Expression,
     rules::{Row, Rule, Test, Then},
 };
 

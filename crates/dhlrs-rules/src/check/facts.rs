@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Text;
+use dhlrs_expr::{SpannedToken, Word, ZONE_NAMES, is_step_name, is_zone, tokens};
 use dhlrs_path::{Path, Pattern, PatternStep, StoreName};
 
-use super::{Checked, Checker, Use, expressions::ZONE_NAMES, list};
-use crate::parser::is_step_name;
+use super::{Checked, Checker, Use, list_names};
 use crate::{
     FIELDS_MAX, FactField, FactType, FieldKind, KEY_FIELDS_MAX, MistakeKind, Origin, Source,
     WORD_BYTES_MAX,
-    syntax::{FactLine, FieldTree, Word},
-    tokens::{Spelled, tokens},
-    value::is_zone,
+    syntax::{FactLine, FieldTree},
 };
 
 /// The built-in type whose only fact contains the current time, to the minute.
@@ -26,8 +24,9 @@ impl Checker<'_> {
             return None;
         }
         let words = tokens(self.text, false).ok()?;
-        let spelled = |word: &Spelled| &self.text[word.start..word.end];
-        let is_use = |pair: &&[Spelled]| spelled(&pair[0]) == CLOCK && spelled(&pair[1]) == "(";
+        let spelled = |word: &SpannedToken| &self.text[word.start..word.end];
+        let is_use =
+            |pair: &&[SpannedToken]| spelled(&pair[0]) == CLOCK && spelled(&pair[1]) == "(";
         let first = words.windows(2).find(is_use)?[0].start;
         let at = FactField {
             name: Text::new("at"),
@@ -126,7 +125,7 @@ impl Checker<'_> {
                 return self.wrong(MistakeKind::Place, name.at, message);
             }
             let Some(index) = fact.field(&name.text) else {
-                let known = list(fact.fields.iter().map(|field| field.name.as_str()));
+                let known = list_names(fact.fields.iter().map(|field| field.name.as_str()));
                 let message = format_args!(
                     "{} has no field \"{}\" for its key; it has {known}",
                     fact.name, name.text

@@ -1,9 +1,10 @@
 //! Warns about conditions without a join, which produce a cross product of facts and matches.
 
+use dhlrs_expr::Expression;
+
 use super::Checker;
 use crate::{
     MISTAKES_MAX, MistakeKind,
-    expression::Expression,
     rules::{Condition, Holds, Rule, Test},
 };
 
@@ -36,7 +37,7 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
     let Some(((place, _), condition)) = many.find(|((_, part), _)| *part != joined) else {
         return;
     };
-    if checker.warnings.len() >= MISTAKES_MAX {
+    if checker.expressions.warnings.len() >= MISTAKES_MAX {
         return;
     }
     let name = place.name.as_deref().unwrap_or("this fact");
@@ -45,7 +46,7 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
          those conditions; compare one of its fields with a field of an earlier fact"
     );
     let warning = checker.mistake(MistakeKind::Warning, condition.at, message);
-    checker.warnings.push(warning);
+    checker.expressions.warnings.push(warning);
 }
 
 fn join(test: &Expression, parts: &mut [usize]) {

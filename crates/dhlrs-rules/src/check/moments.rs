@@ -1,9 +1,6 @@
 //! Restricts the use of `now`, so that the time at which a test changes can be computed.
 
-use crate::{
-    expression::Expression,
-    syntax::{Comparison, Operator},
-};
+use dhlrs_expr::{Comparison, Expression, Operator};
 
 /// Which facts a test with `now` may refer to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{Checked, Checker, conditions::names};
+use dhlrs_expr::{Expression, Field, Namespace};
+
+use super::{Checked, Checker, conditions::names, names::place_of};
 use crate::{
     MistakeKind, Origin,
-    expression::{Expression, Field},
     rules::{Holds, Rule, Test, Then},
     syntax::PerItem,
 };
@@ -17,10 +18,13 @@ impl Checker<'_> {
             let name = field.as_ref().map(|field| field.text.clone());
             rule.per_names.insert((variable.text.clone(), name));
             let Some(field) = field else {
-                places.push(self.place(variable, &rule.places)? as u32);
+                places.push(place_of(self.text, variable, &rule.places)? as u32);
                 continue;
             };
-            let (value, _) = self.member(variable, field, &names(rule, None))?;
+            let names = names(rule, None);
+            let (value, _) = names
+                .resolver(self.text, &self.types)
+                .member(variable, field)?;
             // A field alone could also mean one reaction for all facts with an equal value.
             let is_fact =
                 |item: &PerItem| item.field.is_none() && item.variable.text == variable.text;

@@ -4,13 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Timestamp, Value};
+use dhlrs_expr::{
+    Comparison::{AtLeast, AtMost, Equal, Greater, Less, Unequal},
+    Expression, Field, Scope,
+};
 
 use super::Checker;
 use crate::{
     FactType, Functions, MistakeKind, Origin,
-    expression::{Expression, Field, Scope},
     rules::{Action, Drops, Rule, Select, Test, Then},
-    syntax::Comparison::{AtLeast, AtMost, Equal, Greater, Less, Unequal},
 };
 
 /// Sets the [`Drops`] of each rule, and refuses a new rule whose write depends on what it writes.

@@ -6,11 +6,11 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::Expression;
 
 use super::{Facts, Match, Naive};
 use crate::{
     Functions, Reasoner, Rules,
-    expression::Expression,
     label::label,
     rules::{Action, Actions, Holds, Rule, Test, Then},
 };

@@ -6,6 +6,7 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::convert;
 use dhlrs_process_testkit::Random;
 
 use super::{
@@ -13,7 +14,7 @@ use super::{
     agenda::key,
     cases::{Case, case},
 };
-use crate::{Changes, Functions, Reasoner, Rules, Step, rules::Then, value::convert};
+use crate::{Changes, Functions, Reasoner, Rules, Step, rules::Then};
 
 /// The default number of rule sets to try.
 const CASES: u64 = 400;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, Text, Value};
+use dhlrs_expr::{alike, hash_value, is_nan, row_order, total_order};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smallvec::SmallVec;
@@ -20,8 +21,8 @@ use super::{
 };
 use crate::{
     FieldKind,
+    exact_sum::ExactSum,
     rules::{Reducer, Take},
-    value::{ExactSum, alike, hash_value, is_nan, row_order, total_order},
 };
 
 #[derive(Debug)]

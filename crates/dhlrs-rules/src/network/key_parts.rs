@@ -3,6 +3,7 @@
 use std::{cmp::Ordering, collections::BTreeSet};
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{Expression, Field, Scope, flat, row_order};
 
 use super::{
     plan::Context,
@@ -12,10 +13,8 @@ use super::{
 };
 use crate::{
     FactType, Key,
-    expression::{Expression, Field, Scope},
     label::{encode, encode_text, label},
     rules::{Actions, Holds, Rule, Test},
-    value::{flat, row_order},
 };
 
 /// The facts and values that distinguish one match of a rule from others.

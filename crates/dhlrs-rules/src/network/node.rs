@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Value;
+use dhlrs_expr::Expression;
 use hashbrown::HashTable;
 use smallvec::SmallVec;
 use triomphe::Arc;
 
 use super::key_parts::KeyParts;
 use super::{groups::Groups, memory::Memory, outputs::Outputs, rows::Rows, table::Slot};
-use crate::{FactType, expression::Expression, rules::Take};
+use crate::{FactType, rules::Take};
 
 pub(crate) type NodeId = u32;
 
@@ -37,10 +38,7 @@ pub(crate) enum Op {
     },
     /// Facts indexed by their join values, shared by all nodes that join on the same values. A fact with a Null join
     /// value is omitted, because Null equals nothing.
-    Index {
-        input: NodeId,
-        keys: Vec<Expression>,
-    },
+    Index { input: NodeId, keys: Vec<JoinKey> },
     /// Joins each tuple with every matching fact.
     Join(Pair),
     /// Tuples that have a matching fact if `exists` is true, or no matching fact if it is false.
@@ -71,10 +69,18 @@ pub(crate) struct Pair {
     pub(crate) left: Option<NodeId>,
     /// The right input. This is an [`Op::Index`] node, except when grouping.
     pub(crate) right: NodeId,
-    /// The join keys: pairs of a left and a right expression that must be equal.
-    pub(crate) keys: Vec<(Expression, Expression)>,
+    /// The join keys: pairs of a left and a right value that must be equal.
+    pub(crate) keys: Vec<(JoinKey, JoinKey)>,
     /// Further tests that involve both inputs.
     pub(crate) tests: Vec<Expression>,
+}
+
+/// A value by which a join looks up facts or tuples.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum JoinKey {
+    Value(Expression),
+    /// The key of the match, as a Text.
+    Match(Arc<KeyParts>),
 }
 
 /// Tuples of one width, stored contiguously.

@@ -4,17 +4,13 @@
 use std::hash::{BuildHasher, Hasher};
 
 use dhlrs_bag::Value;
+use dhlrs_expr::{Comparison, Expression, equal, hash_value};
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
 
 use super::{
     node::{NodeId, Side},
     table::{Slot, Table},
-};
-use crate::{
-    expression::Expression,
-    syntax::Comparison,
-    value::{equal, hash_value},
 };
 
 #[derive(Debug, Default)]

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use dhlrs_expr::equal;
 use foldhash::fast::FixedState;
 use hashbrown::{HashMap, HashSet};
 
 use super::{
     groups::Groups,
     memory::{Entry, Memory},
-    node::{Delta, Grouping, Pair, Slots},
+    node::{Delta, Grouping, JoinKey, Pair, Slots},
     room::TUPLE_BYTES,
     table::{Slot, Table},
     view::View,
 };
-use crate::{PAIRS_MAX, expression::Expression, value::equal};
+use crate::PAIRS_MAX;
 
 /// The limit that a node has exceeded.
 #[derive(Clone, Copy, Debug)]
@@ -92,8 +93,8 @@ impl Pair {
         view.pairs.set(view.pairs.get() + 1);
         let right = [fact];
         let (a, b) = (view.tuple(left), view.tuple(&right));
-        let are_equal = |(left, right): &(Expression, Expression)| {
-            a.read(left, |left| b.read(right, |right| equal(left, right)))
+        let are_equal = |(left, right): &(JoinKey, JoinKey)| {
+            a.read_key(left, |left| b.read_key(right, |right| equal(left, right)))
         };
         let mut both = view.tuple(left);
         both.last = fact;

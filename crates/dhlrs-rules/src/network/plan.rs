@@ -3,21 +3,19 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{Expression, Field, MismatchKind, Scope, convert};
 use triomphe::Arc;
 
 use super::{
     KeyParts, Network, Tuple,
     key_parts::key_parts,
-    node::{Grouping, NodeId, Op, Pair},
+    node::{Grouping, JoinKey, NodeId, Op, Pair},
     split::{Split, has_now, placed},
     times::{latest, time_columns, timed_types},
 };
 use crate::{
     FactField, FactType, FieldKind, HaltReason, Origin, Rules,
-    expression::{Expression, Field, Scope},
     rules::{Call, Condition, Holds, Row, Rule, Select, Test, Then},
-    type_mismatch::Problem,
-    value::convert,
 };
 
 /// The nodes of a rule set.
@@ -63,7 +61,11 @@ pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> 
     let mut row: Vec<Value> = Vec::with_capacity(values.len());
     for (value, field) in values.iter().zip(&fact.fields) {
         row.push(convert(value.value(tuple), field.kind).unwrap_or_else(|| {
-            tuple.misfit(value, &value.value(tuple), Problem::Conversion(field.kind));
+            tuple.misfit(
+                value,
+                &value.value(tuple),
+                MismatchKind::Conversion(field.kind),
+            );
             Value::Null
         }));
     }
@@ -177,7 +179,7 @@ impl Network {
                         table,
                         index: 0,
                     });
-                    let keys = vec![(Expression::Key(key), own)];
+                    let keys = vec![(JoinKey::Match(key), JoinKey::Value(own))];
                     let right = self.index(answers, &keys);
                     let joined = self.node(Op::Join(Pair {
                         left: Some(input),
@@ -285,7 +287,7 @@ impl Network {
         self.tested_alone(joined, Vec::new(), split.timed)
     }
 
-    fn index(&mut self, input: NodeId, keys: &[(Expression, Expression)]) -> NodeId {
+    fn index(&mut self, input: NodeId, keys: &[(JoinKey, JoinKey)]) -> NodeId {
         let keys = keys.iter().map(|(_, own)| own.clone()).collect();
         self.node(Op::Index { input, keys })
     }

@@ -5,12 +5,11 @@ use smallvec::SmallVec;
 use super::{
     Network, Slot, Table, View,
     memory::Memory,
-    node::{Delta, NodeId, Op, Side, Slots, State},
+    node::{Delta, JoinKey, NodeId, Op, Side, Slots, State},
     pairs::{Exploded, Given},
     rows::Rows,
     window::Window,
 };
-use crate::expression::Expression;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
@@ -401,12 +400,7 @@ struct Indexed {
     is_added: bool,
 }
 
-fn indexed(
-    view: &View<'_>,
-    facts: &mut Memory,
-    keys: &[Expression],
-    change: &Delta,
-) -> Vec<Indexed> {
+fn indexed(view: &View<'_>, facts: &mut Memory, keys: &[JoinKey], change: &Delta) -> Vec<Indexed> {
     let mut changes = Vec::with_capacity(change.minus.len() + change.plus.len());
     for &fact in &change.minus {
         if let Some(entry) = facts.remove(&[fact]) {

@@ -1,6 +1,7 @@
 //! Counts the memory of matches and conclusions, so that a rule stops before it exceeds the memory that is left.
 
 use dhlrs_bag::Value;
+use dhlrs_expr::Expression;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
 
@@ -10,7 +11,6 @@ use super::{
     pairs::Exploded,
     plan,
 };
-use crate::expression::Expression;
 
 /// A tuple, with its links and its entries in hash tables.
 pub(super) const TUPLE_BYTES: u64 = 48;

@@ -1,6 +1,7 @@
 //! The conclusions of a type: rows, each with the number of matches that support it.
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{canonical, row_order};
 use foldhash::fast::FixedState;
 use hashbrown::{HashMap, HashTable, hash_map::Entry};
 use smallvec::SmallVec;
@@ -10,11 +11,7 @@ use super::{
     node::{Delta, Values},
     table::{Slot, Table},
 };
-use crate::{
-    FactType,
-    label::label,
-    value::{canonical, row_order},
-};
+use crate::{FactType, label::label};
 
 #[derive(Debug, Default)]
 pub(crate) struct Rows {

@@ -1,10 +1,9 @@
 //! Groups the tests of a condition by the inputs that they need.
 
-use crate::{
-    expression::{Expression, Field},
-    rules::{Action, Actions, Call, Row},
-    syntax::Comparison,
-};
+use dhlrs_expr::{Comparison, Expression, Field};
+
+use super::node::JoinKey;
+use crate::rules::{Action, Actions, Call, Row};
 
 /// The tests of a condition, grouped by the inputs that they need.
 pub(super) struct Split {
@@ -12,7 +11,7 @@ pub(super) struct Split {
     pub(super) own: Vec<Expression>,
     pub(super) own_timed: Vec<Expression>,
     /// The join keys: pairs of a match value and a fact value that must be equal.
-    pub(super) keys: Vec<(Expression, Expression)>,
+    pub(super) keys: Vec<(JoinKey, JoinKey)>,
     pub(super) both: Vec<Expression>,
     pub(super) timed: Vec<Expression>,
 }
@@ -54,8 +53,8 @@ impl Split {
                     match key {
                         Some((other, fact)) => {
                             split.keys.push((
-                                placed(other, tables, None),
-                                placed(fact, tables, Some(own)),
+                                JoinKey::Value(placed(other, tables, None)),
+                                JoinKey::Value(placed(fact, tables, Some(own))),
                             ));
                         }
                         None => split.both.push(placed(&test, tables, None)),

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Timestamp, Value};
+use dhlrs_expr::{Expression, Field};
 
 use super::view::Tuple;
 use crate::{
     Rules,
     check::strong_parts,
-    expression::{Expression, Field},
     rules::{Holds, Rule, Test, Then},
 };
 

@@ -6,18 +6,14 @@ use std::{
 };
 
 use dhlrs_bag::{Timestamp, Value};
+use dhlrs_expr::{Expression, Field, MismatchKind, Scope, hash_value};
 use foldhash::quality::FixedState;
 
 use super::{
-    KeyParts,
+    node::JoinKey,
     table::{Slot, Table},
 };
-use crate::{
-    Functions,
-    expression::{Expression, Field, Scope},
-    type_mismatch::{Faults, Problem},
-    value::hash_value,
-};
+use crate::{Functions, type_mismatch::Faults};
 
 /// The data that expressions can read in addition to their match.
 #[derive(Clone, Copy)]
@@ -52,14 +48,14 @@ impl<'a> View<'a> {
     /// Hashes join values. Returns `None` if any value is Null, because Null equals nothing.
     pub(crate) fn join_hash<'k>(
         &self,
-        keys: impl Iterator<Item = &'k Expression>,
+        keys: impl Iterator<Item = &'k JoinKey>,
         slots: &[Slot],
     ) -> Option<u32> {
         let mut state = FixedState::with_seed(0).build_hasher();
         let tuple = self.tuple(slots);
         for key in keys {
             let mut is_null = false;
-            tuple.read(key, |value| {
+            tuple.read_key(key, |value| {
                 is_null = value.is_null();
                 hash_value(value, &mut state);
             });
@@ -77,6 +73,13 @@ impl Tuple<'_> {
         match expression {
             Expression::Field(field) => see(self.field(*field)),
             _ => see(&expression.value(self)),
+        }
+    }
+
+    pub(crate) fn read_key<T>(&self, key: &JoinKey, see: impl FnOnce(&Value) -> T) -> T {
+        match key {
+            JoinKey::Value(expression) => self.read(expression, see),
+            JoinKey::Match(parts) => see(&parts.key(self, &mut Vec::new()).to_string().into()),
         }
     }
 
@@ -100,10 +103,6 @@ impl Scope for Tuple<'_> {
         self.view.functions
     }
 
-    fn key(&self, parts: &KeyParts) -> Value {
-        Value::from(parts.key(self, &mut Vec::new()).to_string())
-    }
-
     fn reads_numeric_texts(&self) -> bool {
         true
     }
@@ -114,7 +113,7 @@ impl Scope for Tuple<'_> {
     }
 
     #[cold]
-    fn misfit(&self, source: &Expression, value: &Value, problem: Problem) {
+    fn misfit(&self, source: &Expression, value: &Value, problem: MismatchKind) {
         let Expression::Field(field) = source else {
             return self.view.faults.note(None, "", value, problem);
         };

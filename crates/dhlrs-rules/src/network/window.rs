@@ -1,14 +1,12 @@
 //! The time interval in which tests with `now` hold for given facts.
 
 use dhlrs_bag::{Timestamp, Value};
-
-use crate::{
-    FieldKind, Functions,
-    expression::{Expression, Field, Scope},
-    syntax::{Comparison, Operator},
-    type_mismatch::Problem,
-    value::{ns_of_seconds, number_beside, order},
+use dhlrs_expr::{
+    Comparison, Expression, Field, MismatchKind, Operator, Scope, ns_of_seconds, number_beside,
+    order,
 };
+
+use crate::{FieldKind, Functions};
 
 /// A half-open time interval in ns. The limits of `i128` mean unbounded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,7 +68,11 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
         Shift::By(ns) => {
             let Value::Timestamp(at) = other else {
                 if !other.is_null() {
-                    scope.misfit(source, &other, Problem::Comparison(FieldKind::Timestamp));
+                    scope.misfit(
+                        source,
+                        &other,
+                        MismatchKind::Comparison(FieldKind::Timestamp),
+                    );
                 }
                 return NEVER;
             };

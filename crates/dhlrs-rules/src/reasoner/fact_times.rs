@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::{MismatchKind, device_time};
 
 use super::{Changed, Reasoner};
-use crate::{Changes, changes::Change, type_mismatch::Problem, value::device_time};
+use crate::{Changes, changes::Change};
 
 /// The latest time that a fact has had from its device.
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +97,7 @@ impl Reasoner {
             .get(field)
             .is_some_and(|value| !value.is_null())
         {
-            self.note_misfit(change, (fact, field), Problem::Time);
+            self.note_misfit(change, (fact, field), MismatchKind::Time);
         }
         Some((field, read.device.unwrap_or(read.arrival), read.for_delays))
     }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::json_fields;
 
 use super::{Changed, Reasoner, fields};
 use crate::{
     Conclusion, HaltReason, PAIRS_MAX, Step,
     label::{label, path},
     network::{Exploded, Op, Slot},
-    value::json_fields,
 };
 
 impl Reasoner {

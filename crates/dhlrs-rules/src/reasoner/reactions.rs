@@ -6,6 +6,7 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::{Builtin, Expression, convert};
 use dhlrs_path::{Path, PatternStep};
 
 use super::Reasoner;
@@ -13,12 +14,10 @@ use crate::{
     FactType, FunctionOptions, Halted, Key, Origin, Outcome, Reaction, Record, RecordState,
     RuleStatus, Source, Step, Transaction, Write,
     agenda::{Call, Chosen, Next, Now},
-    expression::Expression,
     label::own_path,
     network::Tuple,
     reaction::{Action as Does, call_key},
     rules::{Action, Actions, Condition, Holds, Row, Test, Then},
-    value::{Builtin, convert},
 };
 
 impl Reasoner {
@@ -510,7 +509,7 @@ fn put(fact: &FactType, row: &Row, tuple: &Tuple<'_>) -> Result<Write, Text> {
             Origin::Step(step) if value.is_null() => labels[*step].clear(),
             Origin::Step(step) => labels[*step] = value.to_string(),
             Origin::Path(path) => fields.push((path.clone(), value)),
-            Origin::Given => {}
+            _ => {}
         }
     }
     let path = Path::from_labels(&labels)

@@ -1,13 +1,13 @@
 //! Standalone use of rules, without a store: a program inserts facts, and reactions change the facts immediately.
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::Expression;
 
 use super::{Reasoner, fields, reactions::line_of};
 use crate::{
     FactType, Fields, Halted, MistakeKind, Outcome, Reaction,
     agenda::{Chosen, Next},
     changes::Change,
-    expression::Expression,
     label::{label, own_path},
     reaction::Action as Does,
     rules::{Action, Actions, Holds, Then},

@@ -1,13 +1,10 @@
 //! Counts and reports values that the rules cannot use.
 
 use dhlrs_bag::Text;
+use dhlrs_expr::{MismatchKind, is_mixed};
 
 use super::Reasoner;
-use crate::{
-    FieldKind, Misfit,
-    changes::Change,
-    type_mismatch::{Problem, Site, is_mixed},
-};
+use crate::{FieldKind, Misfit, changes::Change, type_mismatch::Site};
 
 impl Reasoner {
     /// The type mismatches since the rule set was loaded: values that could not be converted, and strings that were
@@ -92,7 +89,7 @@ impl Reasoner {
         &self,
         change: &Change,
         (fact, field): (usize, usize),
-        problem: Problem,
+        problem: MismatchKind,
     ) {
         let table = self.network.table_of(self.planned.types[fact]);
         if let Some(value) = change.values.as_ref().and_then(|values| values.get(field)) {
@@ -113,7 +110,7 @@ impl Reasoner {
             let value =
                 value.filter(|value| value.as_text().is_some() != (*kind == FieldKind::Text));
             if value.is_some_and(|value| is_mixed(FieldKind::of(value), *kind)) {
-                self.note_misfit(change, *place, Problem::Comparison(*kind));
+                self.note_misfit(change, *place, MismatchKind::Comparison(*kind));
             }
         }
     }

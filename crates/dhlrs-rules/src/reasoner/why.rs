@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::Text;
+use dhlrs_expr::alike;
 
 use super::{Reasoner, fields};
 use crate::{
@@ -10,7 +11,6 @@ use crate::{
     label::{label, path},
     network::{NodeId, Op, Slot, placed, row},
     rules::{Holds, Rule, Test},
-    value::alike,
 };
 
 /// The maximum number of facts that an explanation lists for one aggregate.

@@ -1,15 +1,14 @@
 //! Why a rule does not match.
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_expr::{Expression, equal};
 
 use super::Reasoner;
 use crate::{
     FailedTest, Obstacle, Passed, WhyNot,
-    expression::Expression,
     network::{NodeId, Slot, Tuple, placed},
     printing::Printed,
     rules::{Condition, Holds, Rule, Select, Test},
-    value::equal,
 };
 
 /// The maximum number of (match, fact) pairs examined when searching for the fact that fails the fewest tests.

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::Text;
+use dhlrs_expr::tokens;
 
 use super::{Holds, MatchedFact, Rule, Rules, Then};
-use crate::{TEXT_BYTES_MAX, label::encode_text, tokens::tokens};
+use crate::{TEXT_BYTES_MAX, label::encode_text};
 
 /// The maximum number of former names that are kept for rules with equal actions.
 const FORMER_NAMES_MAX: usize = 16;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::Edit;
-use dhlrs_rules::FunctionOptions;
+use dhlrs_expr::FunctionOptions;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
 use dhlrs_store::{Authority, Ruling};
 

@@ -5,9 +5,9 @@
 
 use std::fmt;
 
+use dhlrs_expr::ClaimCondition;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::ClaimCondition;
 use dhlrs_wire::access::{Permit, PermitPlace, StorePrefix, StoreSelector};
 
 use crate::access::jwt::claims::{Claims, labels_of, operand_of};
