@@ -11,7 +11,7 @@ use dhlrs_bag::{
     formats::{ReadLimits, TextEncoding, text_to_json, value_to_json},
 };
 use dhlrs_path::Path;
-use dhlrs_rules::{Changes, Functions, Misfit, Reasoner, Rules};
+use dhlrs_rules::{Changes, Functions, Reasoner, Rules, TypeMismatch};
 use dhlrs_store::{RULES_NODE, rules_facts, rules_read};
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::status_view::{HealthGrade, RulesView, STATUS};
@@ -113,7 +113,7 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = Timestamp::from_ns(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
     let step = reasoner.step(now, facts);
-    for Misfit {
+    for TypeMismatch {
         place,
         count,
         example,

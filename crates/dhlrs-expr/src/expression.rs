@@ -107,7 +107,7 @@ pub trait Scope {
     /// Reports an arithmetic fault, whose result was replaced by Null.
     fn fault(&self);
     /// Counts an unusable value of the expression `source`.
-    fn misfit(&self, _source: &Expression, _value: &Value, _problem: MismatchKind) {}
+    fn type_mismatch(&self, _source: &Expression, _value: &Value, _problem: MismatchKind) {}
     /// Called for each operation that is executed.
     #[inline]
     fn observe(&self, _operation: Operation<'_>) {}
@@ -148,7 +148,7 @@ impl Expression {
     #[inline]
     pub fn note_if_text(&self, value: &Value, scope: &impl Scope) {
         if value.as_text().is_some() {
-            scope.misfit(self, value, MismatchKind::Conversion(FieldKind::Number));
+            scope.type_mismatch(self, value, MismatchKind::Conversion(FieldKind::Number));
         }
     }
 
@@ -185,7 +185,7 @@ impl Expression {
                     && result.is_null()
                     && !value.is_null()
                 {
-                    scope.misfit(source, value, MismatchKind::Conversion(*kind));
+                    scope.type_mismatch(source, value, MismatchKind::Conversion(*kind));
                 }
                 result
             }
@@ -414,7 +414,7 @@ fn note_if_mixed(sides: [(&Expression, &Value); 2], scope: &impl Scope) {
         let [(source, value), (_, other)] = sides;
         let other = FieldKind::of(other);
         if is_mixed(FieldKind::of(value), other) {
-            scope.misfit(source, value, MismatchKind::Comparison(other));
+            scope.type_mismatch(source, value, MismatchKind::Comparison(other));
         }
     }
     let [a, b] = sides.map(|(_, value)| value);

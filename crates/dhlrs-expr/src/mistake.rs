@@ -26,7 +26,7 @@ pub enum MistakeKind {
     /// The construct is valid, but not allowed in this context.
     Place,
     /// Types depend on each other in a way that has no defined result.
-    Circle,
+    Cycle,
     /// The rule source exceeds a limit.
     Limit,
     /// The text is valid, but probably wrong.

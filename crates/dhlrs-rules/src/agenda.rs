@@ -399,7 +399,7 @@ impl Agenda {
         self.ready.remove(index);
     }
 
-    pub(crate) fn brake(&mut self, now: &Now<'_>) {
+    pub(crate) fn halt_over_rate_limit(&mut self, now: &Now<'_>) {
         if self.pace.is_some() {
             return;
         }

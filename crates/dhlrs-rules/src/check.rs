@@ -90,7 +90,7 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     }
     // Look for cycles only if all rules are valid: an invalid rule is omitted, but may be part of a cycle.
     if checker.mistakes.is_empty() {
-        checker.circles(&rules);
+        checker.cycles(&rules);
         writes::check(&mut checker, &mut rules);
     }
     if !checker.mistakes.is_empty() {

@@ -104,4 +104,4 @@ pub use reasoner::{FactId, InsertError, Reasoner, Run, RunEnd};
 pub use record::{HaltReason, Halted, Record, RecordChange, RecordState};
 pub use rules::Rules;
 pub use step::{Conclusion, Step};
-pub use type_mismatch::Misfit;
+pub use type_mismatch::TypeMismatch;

@@ -73,7 +73,7 @@ pub(crate) struct Network {
     dropped_tables: Vec<u32>,
     free_tables: Vec<u32>,
     /// The nodes of each cycle.
-    circles: BTreeMap<u32, Vec<NodeId>>,
+    cycles: BTreeMap<u32, Vec<NodeId>>,
     /// The times at which tests with `now` change their result, each with the affected node and tuple.
     alarms: BTreeSet<(i64, NodeId, SmallVec<Slot, 4>)>,
     /// The types whose conclusions may have changed.
@@ -109,7 +109,7 @@ impl Network {
             touched_tables: Vec::new(),
             dropped_tables: Vec::new(),
             free_tables: Vec::new(),
-            circles: BTreeMap::new(),
+            cycles: BTreeMap::new(),
             alarms: BTreeSet::new(),
             shown: BTreeSet::new(),
             matches: BTreeMap::new(),

@@ -229,8 +229,8 @@ impl Reasoner {
     pub fn halted(&self) -> Vec<Halted> {
         let rules = self.rules.rules.iter().zip(&self.planned.rules);
         let halted = rules.filter_map(|(rule, planned)| {
-            let braked = || self.agenda.halt_of(&rule.name);
-            let why = planned.stopped.or_else(braked)?;
+            let over_rate_limit = || self.agenda.halt_of(&rule.name);
+            let why = planned.stopped.or_else(over_rate_limit)?;
             let rule = rule.name.clone();
             Some(Halted { rule, why })
         });
@@ -261,7 +261,11 @@ impl Reasoner {
                     continue;
                 }
                 *value = convert(std::mem::take(value), field.kind).unwrap_or_else(|| {
-                    self.note_misfit(change, (fact, index), MismatchKind::Conversion(field.kind));
+                    self.note_type_mismatch(
+                        change,
+                        (fact, index),
+                        MismatchKind::Conversion(field.kind),
+                    );
                     Value::Null
                 });
             }

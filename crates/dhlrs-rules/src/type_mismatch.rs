@@ -17,7 +17,7 @@ const VALUE_BYTES_MAX: usize = 100;
 /// The type mismatches of one field or one conversion since the rule set was loaded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct Misfit {
+pub struct TypeMismatch {
     /// Where the mismatch occurred: a field such as `Site.seen`, or the words `a computed value`.
     pub place: Text,
     /// The number of mismatches. A value may be counted several times.
@@ -32,7 +32,7 @@ pub(crate) struct Faults {
     /// The number of values that were replaced by Null.
     pub(crate) nulls: Cell<u64>,
     /// The mismatch counts. There are at most two entries per field of the rule set, and two for computed values.
-    pub(crate) misfits: RefCell<BTreeMap<Site, Counted>>,
+    pub(crate) mismatches: RefCell<BTreeMap<Site, Counted>>,
     /// Whether some type mismatch has not been reported.
     pub(crate) has_news: Cell<bool>,
 }
@@ -69,8 +69,8 @@ impl Faults {
             field,
             is_comparison,
         };
-        let mut misfits = self.misfits.borrow_mut();
-        let counted = misfits.entry(site).or_insert_with(|| {
+        let mut mismatches = self.mismatches.borrow_mut();
+        let counted = mismatches.entry(site).or_insert_with(|| {
             self.has_news.set(true);
             Counted {
                 count: 0,

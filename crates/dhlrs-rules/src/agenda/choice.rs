@@ -129,7 +129,7 @@ impl Agenda {
         }
         self.outbox.ring(time);
         self.refill(time);
-        self.brake(now);
+        self.halt_over_rate_limit(now);
     }
 
     /// Dequeues the next reaction. Call [`ring`](Self::ring) first.

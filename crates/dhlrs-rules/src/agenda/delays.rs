@@ -18,7 +18,7 @@ impl Manner {
         };
         let value = after.value(tuple);
         duration_ns(&value).unwrap_or_else(|| {
-            tuple.misfit(after, &value, MismatchKind::Delay);
+            tuple.type_mismatch(after, &value, MismatchKind::Delay);
             0
         })
     }

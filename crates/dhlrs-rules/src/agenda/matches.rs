@@ -155,7 +155,7 @@ impl Agenda {
         while let Some((key, failure)) = self.failures.evict() {
             self.changes.insert((failure.rule, key), None);
         }
-        self.brake(now);
+        self.halt_over_rate_limit(now);
     }
 
     /// Whether the matches of a rule are unknown, because a resource limit has stopped it or its facts may be outdated.

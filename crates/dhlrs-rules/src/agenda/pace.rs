@@ -33,7 +33,7 @@ impl Agenda {
         self.pace = pace.map(|pace| Pace(i64::try_from(pace.get()).unwrap_or(i64::MAX)));
     }
 
-    /// Counts a reaction towards the brake, or takes a token if the reaction is paced.
+    /// Counts a reaction towards the rate limit, or takes a token if the reaction is paced.
     pub(super) fn count_reaction(&mut self, now: &Now<'_>, rule: &Text, is_paced: bool) {
         let time = now.view.now.as_ns();
         let Some(pace) = self.pace else {

@@ -20,7 +20,7 @@ struct Link {
 }
 
 impl Checker<'_> {
-    pub(super) fn circles(&mut self, rules: &[Rule]) {
+    pub(super) fn cycles(&mut self, rules: &[Rule]) {
         let links: Vec<Link> = rules.iter().flat_map(|rule| self.links(rule)).collect();
         let parts = parts(self.types.len(), &links);
         let wrong = links
@@ -38,7 +38,7 @@ impl Checker<'_> {
             "{} depend on each other in a cycle, which {reason}",
             names.join(" → ")
         );
-        let mistake = self.mistake(MistakeKind::Circle, link.at, message);
+        let mistake = self.mistake(MistakeKind::Cycle, link.at, message);
         self.mistakes.push(mistake);
     }
 

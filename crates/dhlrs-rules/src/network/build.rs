@@ -252,13 +252,13 @@ impl Network {
             members.entry(part as u32).or_default().push(id as NodeId);
         }
         members.retain(|_, nodes| nodes.len() > 1);
-        self.circles = members;
+        self.cycles = members;
         self.queue.clear();
         for id in (0..self.nodes.len()).filter(|id| is_used[*id]) {
             let inputs = self.nodes[id].op.clone();
             let cancels = inputs.inputs().any(|(input, _)| {
                 let input = &self.nodes[input as usize];
-                self.circles.contains_key(&input.part) || matches!(*input.op, Op::Timed { .. })
+                self.cycles.contains_key(&input.part) || matches!(*input.op, Op::Timed { .. })
             });
             let node = &mut self.nodes[id];
             node.cancels = cancels;
@@ -279,7 +279,7 @@ impl Network {
         match &*node.op {
             Op::React { .. } => true,
             Op::Filter { .. } | Op::Join(_) | Op::Lone { .. } => {
-                !self.circles.contains_key(&node.part) && node.outputs.all.iter().all(is_understood)
+                !self.cycles.contains_key(&node.part) && node.outputs.all.iter().all(is_understood)
             }
             _ => false,
         }

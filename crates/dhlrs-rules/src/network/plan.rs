@@ -61,7 +61,7 @@ pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> 
     let mut row: Vec<Value> = Vec::with_capacity(values.len());
     for (value, field) in values.iter().zip(&fact.fields) {
         row.push(convert(value.value(tuple), field.kind).unwrap_or_else(|| {
-            tuple.misfit(
+            tuple.type_mismatch(
                 value,
                 &value.value(tuple),
                 MismatchKind::Conversion(field.kind),

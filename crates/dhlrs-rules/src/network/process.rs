@@ -22,10 +22,10 @@ impl Network {
     /// Updates all nodes in dependency order.
     pub(crate) fn run(&mut self) {
         while let Some((part, node)) = self.queue.pop_first() {
-            match self.circles.get(&part) {
-                Some(circle) => {
-                    let circle = circle.clone();
-                    self.run_circle(part, &circle);
+            match self.cycles.get(&part) {
+                Some(cycle) => {
+                    let cycle = cycle.clone();
+                    self.run_cycle(part, &cycle);
                 }
                 None => self.process(node, Phase::All),
             }
@@ -34,16 +34,16 @@ impl Network {
 
     // Retracts everything that depended on removed facts, then re-derives the conclusions that still hold (the DRed
     // algorithm).
-    fn run_circle(&mut self, part: u32, circle: &[NodeId]) {
+    fn run_cycle(&mut self, part: u32, cycle: &[NodeId]) {
         for phase in [Phase::Minus, Phase::Plus] {
             if phase == Phase::Plus {
-                for &node in circle {
+                for &node in cycle {
                     self.change_rows(node, |rows, table| rows.derive_again(table));
                     self.fit_again(node);
                 }
             }
             loop {
-                let waiting: Vec<NodeId> = circle
+                let waiting: Vec<NodeId> = cycle
                     .iter()
                     .copied()
                     .filter(|node| self.has_input(*node, phase))
@@ -56,7 +56,7 @@ impl Network {
                     .for_each(|node| self.process(node, phase));
             }
         }
-        for &node in circle {
+        for &node in cycle {
             self.change_rows(node, |rows, table| {
                 rows.settle(table);
                 Delta::default()

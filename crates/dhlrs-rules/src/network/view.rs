@@ -113,7 +113,7 @@ impl Scope for Tuple<'_> {
     }
 
     #[cold]
-    fn misfit(&self, source: &Expression, value: &Value, problem: MismatchKind) {
+    fn type_mismatch(&self, source: &Expression, value: &Value, problem: MismatchKind) {
         let Expression::Field(field) = source else {
             return self.view.faults.note(None, "", value, problem);
         };

@@ -68,7 +68,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
         Shift::By(ns) => {
             let Value::Timestamp(at) = other else {
                 if !other.is_null() {
-                    scope.misfit(
+                    scope.type_mismatch(
                         source,
                         &other,
                         MismatchKind::Comparison(FieldKind::Timestamp),

@@ -97,7 +97,7 @@ impl Reasoner {
             .get(field)
             .is_some_and(|value| !value.is_null())
         {
-            self.note_misfit(change, (fact, field), MismatchKind::Time);
+            self.note_type_mismatch(change, (fact, field), MismatchKind::Time);
         }
         Some((field, read.device.unwrap_or(read.arrival), read.for_delays))
     }

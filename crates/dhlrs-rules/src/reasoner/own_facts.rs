@@ -42,7 +42,7 @@ impl Reasoner {
         if self.agenda.writes_own() {
             let (agenda, now) = self.agenda_now(&[]);
             agenda.ring_timers(&now);
-            agenda.brake(&now);
+            agenda.halt_over_rate_limit(&now);
             self.log_calls();
         }
         while changed.len() + self.agenda.changed_records() < self.step_changes_max {

@@ -19,7 +19,7 @@ impl Reasoner {
         self.evaluate(Some(&mut changed), causes);
         let logs = self.write_own_facts(&mut changed);
         if self.network.faults.has_news.take() {
-            self.report_misfits();
+            self.report_type_mismatches();
         }
         let changed = changed.into_iter().filter(|(_, (old, new))| old != new);
         let conclusions = changed.map(|(path, (old, new))| Conclusion { path, old, new });

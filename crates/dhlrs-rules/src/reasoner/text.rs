@@ -20,7 +20,7 @@ impl Reasoner {
         self.planned = planned;
         self.minute = None;
         self.lacks_memory = false;
-        self.network.faults.misfits.get_mut().clear();
+        self.network.faults.mismatches.get_mut().clear();
         self.types = self
             .rules
             .types

@@ -4,19 +4,19 @@ use dhlrs_bag::Text;
 use dhlrs_expr::{MismatchKind, is_mixed};
 
 use super::Reasoner;
-use crate::{FieldKind, Misfit, changes::Change, type_mismatch::Site};
+use crate::{FieldKind, TypeMismatch, changes::Change, type_mismatch::Site};
 
 impl Reasoner {
     /// The type mismatches since the rule set was loaded: values that could not be converted, and strings that were
     /// compared with numbers or timestamps. [`Step::warnings`](crate::Step::warnings) reports each location once.
-    pub fn misfits(&self) -> Vec<Misfit> {
-        let misfits = self.network.faults.misfits.borrow();
-        let misfits = misfits.iter().map(|(site, counted)| Misfit {
+    pub fn misfits(&self) -> Vec<TypeMismatch> {
+        let mismatches = self.network.faults.mismatches.borrow();
+        let mismatches = mismatches.iter().map(|(site, counted)| TypeMismatch {
             place: self.place_of(site),
             count: counted.count,
             example: counted.example.clone(),
         });
-        misfits.collect()
+        mismatches.collect()
     }
 
     /// Returns warnings about the present facts: a field that no fact has, and conclusions that compete for a key. O(facts).
@@ -72,8 +72,8 @@ impl Reasoner {
         warnings.collect()
     }
 
-    pub(super) fn report_misfits(&mut self) {
-        for (site, counted) in self.network.faults.misfits.borrow_mut().iter_mut() {
+    pub(super) fn report_type_mismatches(&mut self) {
+        for (site, counted) in self.network.faults.mismatches.borrow_mut().iter_mut() {
             if !std::mem::replace(&mut counted.is_reported, true) {
                 let (place, example) = (self.place_of(site), &counted.example);
                 let line = format!(
@@ -85,7 +85,7 @@ impl Reasoner {
     }
 
     /// Counts a type mismatch in one field of a changed fact.
-    pub(super) fn note_misfit(
+    pub(super) fn note_type_mismatch(
         &self,
         change: &Change,
         (fact, field): (usize, usize),
@@ -110,7 +110,7 @@ impl Reasoner {
             let value =
                 value.filter(|value| value.as_text().is_some() != (*kind == FieldKind::Text));
             if value.is_some_and(|value| is_mixed(FieldKind::of(value), *kind)) {
-                self.note_misfit(change, *place, MismatchKind::Comparison(*kind));
+                self.note_type_mismatch(change, *place, MismatchKind::Comparison(*kind));
             }
         }
     }

@@ -358,20 +358,20 @@ fn refuses_misplaced_constructs() {
 
 #[test]
 fn names_the_types_of_a_cycle() {
-    use MistakeKind::Circle;
+    use MistakeKind::Cycle;
     let not = "rule \"r\" when n: Near() not Far(a == n.a) then emit Far(a: n.a, b: n.b) \
                rule \"s\" when f: Far() then emit Near(a: f.b, b: f.a)";
     refuses(
         not,
         25,
-        Circle,
+        Cycle,
         "Far → Far depend on each other in a cycle, which must not pass through `not`",
     );
     let key = "rule \"r\" when n: Near() then emit Dry(well: n.a, place: n.b) \
                rule \"s\" when d: Dry() then emit Near(a: d.well, b: 1)";
-    refuses(key, 15, Circle, "Dry → Near → Dry");
+    refuses(key, 15, Cycle, "Dry → Near → Dry");
     let computed = "rule \"r\" when n: Near() then emit Near(a: n.a, b: n.b + 1)";
-    refuses(computed, 15, Circle, "must only copy fields");
+    refuses(computed, 15, Cycle, "must only copy fields");
 }
 
 #[test]
@@ -428,7 +428,7 @@ fn every_size_has_a_limit() {
 
 #[test]
 fn large_texts_of_any_kind_are_answered() {
-    use MistakeKind::{Circle, Limit, Name, Syntax};
+    use MistakeKind::{Cycle, Limit, Name, Syntax};
 
     let filled = |start: &str, part: &str, end: &str| {
         let room = TEXT_BYTES_MAX - start.len() - end.len();
@@ -467,7 +467,7 @@ fn large_texts_of_any_kind_are_answered() {
         ),
         (
             filled(&format!("{rule}) then"), " emit A(x: -a.x)", ""),
-            Some(Circle),
+            Some(Cycle),
         ),
     ] {
         let answer = Rules::parse(&text).and_then(|rules| Reasoner::new(rules, Functions::new()));

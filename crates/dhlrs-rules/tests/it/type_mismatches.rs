@@ -3,8 +3,8 @@
 use dhlrs_bag::{Timestamp, Value};
 use dhlrs_rules::{Changes, Functions, Reasoner, Rules};
 
-/// The misfits of a rule with these conditions, after two meters have come with this reading.
-fn misfits(kind: &str, conditions: &str, reading: impl Into<Value>) -> Vec<String> {
+/// The mismatches of a rule with these conditions, after two meters have come with this reading.
+fn mismatches(kind: &str, conditions: &str, reading: impl Into<Value>) -> Vec<String> {
     let text = format!(
         r#"fact Meter(reading{kind}) at "s/meters.*"
            fact Tariff(step: int) at "s/tariffs.*"
@@ -17,10 +17,13 @@ fn misfits(kind: &str, conditions: &str, reading: impl Into<Value>) -> Vec<Strin
         let changes = changes.put("Meter", id, [reading.clone()]);
         warnings += reasoner.step(Timestamp::from_ns(0), changes).warnings.len();
     }
-    let misfits = reasoner.misfits();
-    assert_eq!(warnings, misfits.len());
-    assert!(misfits.iter().all(|own| own.count >= 2), "{misfits:?}");
-    let shown = misfits.iter().map(|own| {
+    let mismatches = reasoner.misfits();
+    assert_eq!(warnings, mismatches.len());
+    assert!(
+        mismatches.iter().all(|own| own.count >= 2),
+        "{mismatches:?}"
+    );
+    let shown = mismatches.iter().map(|own| {
         let example = own.example.split(',').next().unwrap();
         format!("{}: {example}", own.place)
     });
@@ -30,8 +33,11 @@ fn misfits(kind: &str, conditions: &str, reading: impl Into<Value>) -> Vec<Strin
 #[test]
 fn values_that_cannot_be_converted() {
     let expected = [r#"Meter.reading: the text "7x" at m1 cannot be converted to float"#];
-    assert_eq!(misfits(": float", "m: Meter()", "7x"), expected);
-    assert_eq!(misfits("", "m: Meter(float(reading) > 1)", "7x"), expected);
+    assert_eq!(mismatches(": float", "m: Meter()", "7x"), expected);
+    assert_eq!(
+        mismatches("", "m: Meter(float(reading) > 1)", "7x"),
+        expected
+    );
 }
 
 #[test]
@@ -44,7 +50,7 @@ fn texts_in_arithmetic_and_in_sums() {
         "t: from Meter() take total = sum(reading)",
         "t: from Meter() take mean = avg(reading)",
     ] {
-        assert_eq!(misfits("", conditions, "7"), expected, "{conditions}");
+        assert_eq!(mismatches("", conditions, "7"), expected, "{conditions}");
     }
 }
 
@@ -61,18 +67,18 @@ fn texts_that_meet_numbers_or_times() {
         "m: Meter(reading in [6, 7])",
         "t: Tariff() m: Meter(reading == t.step)",
     ] {
-        assert_eq!(misfits("", conditions, "7"), with("int"), "{conditions}");
+        assert_eq!(mismatches("", conditions, "7"), with("int"), "{conditions}");
     }
     assert_eq!(
-        misfits("", "m: Meter(reading < 9)", "low"),
+        mismatches("", "m: Meter(reading < 9)", "low"),
         [r#"Meter.reading: the text "low" at m1 is compared with a value of type int"#]
     );
     assert_eq!(
-        misfits("", "m: Meter(reading < now - 1h)", "7"),
+        mismatches("", "m: Meter(reading < now - 1h)", "7"),
         with("timestamp")
     );
     assert_eq!(
-        misfits("", "m: Meter(reading == \"7\")", 7),
+        mismatches("", "m: Meter(reading == \"7\")", 7),
         ["Meter.reading: the int 7 at m1 is compared with a value of type text"]
     );
 }
@@ -80,11 +86,11 @@ fn texts_that_meet_numbers_or_times() {
 #[test]
 fn missing_and_fitting_values_are_not_type_mismatches() {
     let none: [&str; 0] = [];
-    assert_eq!(misfits(": int", "m: Meter(reading < 9)", "7"), none);
-    assert_eq!(misfits("", "m: Meter(reading < 9)", "7"), none);
-    assert_eq!(misfits("", "m: Meter(reading != null)", "7"), none);
+    assert_eq!(mismatches(": int", "m: Meter(reading < 9)", "7"), none);
+    assert_eq!(mismatches("", "m: Meter(reading < 9)", "7"), none);
+    assert_eq!(mismatches("", "m: Meter(reading != null)", "7"), none);
     assert_eq!(
-        misfits(
+        mismatches(
             "",
             "m: Meter(reading != \"a\", int(reading) < 9)",
             Value::Null
