@@ -107,7 +107,7 @@ fn is_of_own_user(request: &Parts) -> bool {
 /// Whether a proxy has marked the request.
 pub(crate) fn is_forwarded(request: &Parts) -> bool {
     let mut names = request.headers.keys();
-    names.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()))
+    names.any(|name| dhlrs_net::is_forwarding_header(name.as_str()))
 }
 
 /// Returns the refusal of a request that has no principal.

@@ -39,7 +39,7 @@ impl KafkaBuilder {
     /// Returns `BadOptions` if the CA file contains no certificate.
     pub fn build(self) -> Result<KafkaTransport, TransportError> {
         if let Some(file) = &self.tls_ca {
-            dhlrs_dial::ca_file(file).map_err(TransportError::bad_ca_file)?;
+            dhlrs_net::ca_file(file).map_err(TransportError::bad_ca_file)?;
         }
         let options = Arc::new(Options {
             credentials: self.credentials,

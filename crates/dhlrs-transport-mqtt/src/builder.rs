@@ -36,7 +36,7 @@ impl MqttBuilder {
     ///
     /// Returns `BadOptions` if the CA file contains no certificate.
     pub fn build(self) -> Result<MqttTransport, TransportError> {
-        let tls_ca = self.tls_ca.as_deref().map(dhlrs_dial::ca_file).transpose();
+        let tls_ca = self.tls_ca.as_deref().map(dhlrs_net::ca_file).transpose();
         let tls_ca = tls_ca.map_err(TransportError::bad_ca_file)?;
         Ok(MqttTransport::from_options(Options {
             credentials: self.credentials,

@@ -125,7 +125,7 @@ pub(crate) fn default_port(url: &TransportUrl) -> u16 {
 }
 
 async fn dial(server: (String, u16)) -> io::Result<Pin<Box<TimeoutStream<TcpStream>>>> {
-    let socket = dhlrs_dial::connect(lookup_host(server).await?).await?;
+    let socket = dhlrs_net::connect_to_any(lookup_host(server).await?).await?;
     socket.set_nodelay(true)?;
     let mut socket = TimeoutStream::new(socket);
     socket.set_read_timeout(Some(SILENCE_MAX));

@@ -55,7 +55,7 @@ pub(crate) fn of_connecting(
         ConnectionError::Tls(TlsError::Io(cause)) if cause.kind() == io::ErrorKind::InvalidData => {
             (
                 Denied,
-                dhlrs_dial::explained(url.host(), cause, "specify its CA with --tls-ca")
+                dhlrs_net::explained(url.host(), cause, "specify its CA with --tls-ca")
                     .to_string(),
             )
         }

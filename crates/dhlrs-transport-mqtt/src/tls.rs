@@ -25,7 +25,7 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
         Some(pem) => CertificateDer::pem_slice_iter(pem).flatten().collect(),
         None => rustls_native_certs::load_native_certs().certs,
     });
-    let builder = ClientConfig::builder_with_provider(Arc::new(dhlrs_dial::tls_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(dhlrs_net::tls_provider()))
         .with_safe_default_protocol_versions()
         .map_err(unusable("the TLS versions"))?
         .with_root_certificates(roots);
@@ -39,7 +39,7 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
                 .with_client_auth_cert(chain, private)
                 .map_err(|cause| match cause {
                     rustls::Error::InvalidCertificate(why) => {
-                        unusable(certificate)(dhlrs_dial::defect(&why))
+                        unusable(certificate)(dhlrs_net::defect(&why))
                     }
                     other => unusable(certificate)(other),
                 })

@@ -6,7 +6,7 @@ use std::io;
 use async_nats::jetstream::context::{RequestError, RequestErrorKind};
 use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{ConnectError, ConnectErrorKind};
-use dhlrs_dial::distrust;
+use dhlrs_net::distrust;
 use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
 
 use crate::session::{DEFAULT_PORT, Session};

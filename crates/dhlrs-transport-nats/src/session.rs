@@ -75,7 +75,7 @@ impl Session {
         });
         let tls = url.scheme() == "nats+tls";
         if tls {
-            dhlrs_dial::ensure_tls_provider();
+            dhlrs_net::ensure_tls_provider();
         }
         if let Some(ca) = options.tls_ca.as_ref().filter(|_| tls) {
             connect = connect.add_root_certificates(ca.clone());

@@ -37,7 +37,7 @@ impl RedisBuilder {
     ///
     /// Returns `BadOptions` if the CA file contains no certificate.
     pub fn build(self) -> Result<RedisTransport, TransportError> {
-        let tls_ca = self.tls_ca.as_deref().map(dhlrs_dial::ca_file).transpose();
+        let tls_ca = self.tls_ca.as_deref().map(dhlrs_net::ca_file).transpose();
         let tls_ca = tls_ca.map_err(TransportError::bad_ca_file)?;
         let options = Arc::new(Options {
             credentials: self.credentials,

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 
-use dhlrs_dial::distrust;
+use dhlrs_net::distrust;
 use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
 use redis::{ErrorKind, RedisError, ServerErrorKind};
 

@@ -116,7 +116,7 @@ pub(crate) fn client(
     let client_tls = certificate(url, &credentials)?;
     let tls = url.scheme() == "redis+tls";
     let address = if tls {
-        dhlrs_dial::ensure_tls_provider();
+        dhlrs_net::ensure_tls_provider();
         ConnectionAddr::TcpTls {
             host,
             port,

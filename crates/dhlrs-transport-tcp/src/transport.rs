@@ -1,7 +1,7 @@
 //! The transport and its greeting.
 
 use async_trait::async_trait;
-use dhlrs_socket::{Arrival, PortLimits};
+use dhlrs_net::{Arrival, PortLimits};
 use dhlrs_transport::{
     Channel, Listener, StreamChannel, Transport, TransportError, TransportErrorKind, TransportUrl,
 };
@@ -45,11 +45,11 @@ impl Transport for TcpTransport {
             let peer = url.clone().without_key().to_string();
             Ok(Box::new(greet(stream, peer).await?) as Box<dyn Channel>)
         };
-        dhlrs_socket::connect(url, port(url)?, self.limits, handshake).await
+        dhlrs_net::connect(url, port(url)?, self.limits, handshake).await
     }
 
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
-        dhlrs_socket::listen(url, port(url)?, self.limits, accept).await
+        dhlrs_net::listen(url, port(url)?, self.limits, accept).await
     }
 }
 
@@ -73,7 +73,7 @@ async fn greet(mut stream: TcpStream, peer: String) -> Result<StreamChannel, Tra
     let _ = exchanged.await;
     let (kind, why) = match theirs.as_slice() {
         all if all == GREETING => {
-            let medium = dhlrs_socket::medium(&stream);
+            let medium = dhlrs_net::medium(&stream);
             return Ok(StreamChannel::new(stream, peer, medium));
         }
         part if GREETING.starts_with(part) => (

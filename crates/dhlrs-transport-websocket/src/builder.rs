@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_socket::PortLimits;
+use dhlrs_net::PortLimits;
 use dhlrs_transport::{QueueLimits, TransportError, TransportErrorKind};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_socket::Ends;
+use dhlrs_net::Ends;
 use dhlrs_transport::{Advance, Channel, Medium, TransportError, TransportErrorKind, TransportUrl};
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -39,7 +39,7 @@ pub(crate) async fn connect(
         let stream = stream.map_err(|err| tls_connect_failed(url, err))?;
         upgrade(url, stream, advance, ends, true, limits).await
     };
-    dhlrs_socket::connect(url, target.port, limits.port, handshake).await
+    dhlrs_net::connect(url, target.port, limits.port, handshake).await
 }
 
 async fn upgrade<S>(

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
-use dhlrs_dial::distrust;
+use dhlrs_net::distrust;
 use dhlrs_transport::{TransportError, TransportErrorKind, TransportUrl};
 use rustls::{AlertDescription, InvalidMessage};
 use tokio_tungstenite::tungstenite::error::{CapacityError, Error, ProtocolError};

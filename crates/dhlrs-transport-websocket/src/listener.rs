@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_socket::Arrival;
+use dhlrs_net::Arrival;
 use dhlrs_transport::{
     Advance, Channel, Listener, Medium, TransportError, TransportErrorKind, TransportUrl,
 };
@@ -41,7 +41,7 @@ pub(crate) async fn listen(
 ) -> Result<Box<dyn Listener>, TransportError> {
     let door = Door { tls, limits };
     let handshake = move |arrival| door.clone().shake_hands(arrival);
-    dhlrs_socket::listen(url, port, limits.port, handshake).await
+    dhlrs_net::listen(url, port, limits.port, handshake).await
 }
 
 #[derive(Clone)]
@@ -53,7 +53,7 @@ struct Door {
 impl Door {
     async fn shake_hands(self, arrival: Arrival) -> Attempt {
         let (tcp, peer, place) = (arrival.stream, arrival.peer, arrival.permit);
-        let medium = dhlrs_socket::medium(&tcp);
+        let medium = dhlrs_net::medium(&tcp);
         let advance = Arc::default();
         let tcp = Observed::new(tcp, &advance);
         let Some(acceptor) = &self.tls else {
@@ -161,7 +161,7 @@ impl Callback for Judge<'_> {
             return Err(refusal(StatusCode::SERVICE_UNAVAILABLE));
         }
         let mut headers = request.headers().keys();
-        *self.is_proxied = headers.any(|name| dhlrs_socket::is_forwarding_header(name.as_str()));
+        *self.is_proxied = headers.any(|name| dhlrs_net::is_forwarding_header(name.as_str()));
         Ok(response)
     }
 }

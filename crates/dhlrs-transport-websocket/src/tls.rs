@@ -10,7 +10,7 @@ use tokio::sync::OnceCell;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::Pem;
-use dhlrs_dial::defect;
+use dhlrs_net::defect;
 use dhlrs_transport::{TransportError, TransportErrorKind};
 
 /// The transport's own certificate, and the CAs that it trusts.
@@ -165,7 +165,7 @@ async fn native_roots() -> Result<RootCertStore, TransportError> {
 
 // Selects the crypto provider explicitly: the process-wide default may be different or unset.
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(dhlrs_dial::tls_provider())
+    Arc::new(dhlrs_net::tls_provider())
 }
 
 fn bad(detail: &'static str) -> TransportError {

@@ -111,7 +111,7 @@ impl Listener {
             match accepted {
                 Ok((socket, _)) => {
                     let is_local = self.address.ip().to_canonical().is_loopback();
-                    let is_own = is_local && dhlrs_socket::medium(&socket) == Medium::Local;
+                    let is_own = is_local && dhlrs_net::medium(&socket) == Medium::Local;
                     let user = is_own.then_some(OwnUser);
                     connections.spawn(connection(socket, user, self.tls.clone(), router.clone()));
                 }

@@ -97,7 +97,7 @@ impl Connector {
                 true => "specify it with --tls-ca, or with `HttpPost::also_trusting`",
                 false => "specify it in `HttpConfig::roots`",
             };
-            unavailable().because(dhlrs_dial::explained(&host.to_string(), error, remedy))
+            unavailable().because(dhlrs_net::explained(&host.to_string(), error, remedy))
         })?;
         Ok(Connection::Tls(Box::new(stream)))
     }
@@ -131,7 +131,7 @@ impl Connector {
         }
         // A custom lookup may return a different port.
         let found = found.iter().map(|found| SocketAddr::new(found.ip(), port));
-        dhlrs_dial::connect(found).await.map_err(|unreached| {
+        dhlrs_net::connect_to_any(found).await.map_err(|unreached| {
             let message = format!("{host} cannot be reached");
             IoError::new(IoErrorKind::Unavailable, message).because(unreached)
         })
@@ -154,7 +154,7 @@ impl Connector {
             store_of(self.roots.clone())?
         };
         // Select the crypto provider explicitly: the process-wide default may be different or unset.
-        let provider = Arc::new(dhlrs_dial::tls_provider());
+        let provider = Arc::new(dhlrs_net::tls_provider());
         let mut config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| bad("TLS versions").because(error))?

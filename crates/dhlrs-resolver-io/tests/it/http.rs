@@ -218,7 +218,7 @@ async fn tls_is_checked_against_the_name_and_the_roots() {
 }
 
 async fn tls_server(certificate: CertificateDer<'static>, key: PrivateKeyDer<'static>) -> u16 {
-    let provider = Arc::new(dhlrs_dial::tls_provider());
+    let provider = Arc::new(dhlrs_net::tls_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -304,7 +304,7 @@ async fn a_browser_gets_a_description_of_the_listener() {
         let mut roots = rustls::RootCertStore::empty();
         let ca = CertificateDer::from_pem_slice(tls.ca.as_bytes()).unwrap();
         roots.add(ca).unwrap();
-        let provider = Arc::new(dhlrs_dial::tls_provider());
+        let provider = Arc::new(dhlrs_net::tls_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -2,7 +2,7 @@
 
 use std::net::Shutdown;
 
-use dhlrs_socket::medium;
+use dhlrs_net::medium;
 use dhlrs_transport::Medium;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};

@@ -4,7 +4,7 @@ use dhlrs_transport::{Channel, TransportError, TransportErrorKind, TransportUrl}
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use crate::PortLimits;
+use super::PortLimits;
 
 use TransportErrorKind::Unavailable;
 
@@ -42,7 +42,7 @@ async fn reach(url: &TransportUrl, port: u16) -> Result<TcpStream, TransportErro
         let detail = format!("{url}: cannot find the host {:?}: {err}", url.host());
         TransportError::caused_by(Unavailable, detail, err)
     })?;
-    dhlrs_connect::connect(addresses)
+    crate::connect_to_any(addresses)
         .await
         .map_err(|unreached| lost(url, unreached.into()))
 }

@@ -34,7 +34,7 @@ pub struct Unreached {
 ///
 /// # Errors
 /// Returns the most informative error: a refused connection rather than an unreachable network.
-pub async fn connect(
+pub async fn connect_to_any(
     addresses: impl IntoIterator<Item = SocketAddr>,
 ) -> Result<TcpStream, Unreached> {
     first_of(in_turns(addresses), TcpStream::connect).await

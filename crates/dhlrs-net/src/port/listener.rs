@@ -12,8 +12,8 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{Id, JoinError, JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::PortLimits;
-use crate::greetings::{Greetings, HandshakeSlot};
+use super::PortLimits;
+use super::greetings::{Greetings, HandshakeSlot};
 
 /// The maximum number of connection attempts that wait to be accepted.
 const BACKLOG_MAX: usize = 16;
@@ -42,6 +42,25 @@ pub struct Arrival {
 
 /// Listens at `port` of the host of `url`. `handshake` turns each connection into a channel. `handshake` must not fail
 /// with `Closed`, because that error means that the listener has ended.
+///
+/// ```
+/// use dhlrs_net::{Arrival, PortLimits};
+/// use dhlrs_transport::{Channel, StreamChannel, TransportError};
+///
+/// async fn handshake(arrival: Arrival) -> Result<Box<dyn Channel>, TransportError> {
+///     let medium = dhlrs_net::medium(&arrival.stream);
+///     let channel = StreamChannel::new(arrival.stream, arrival.peer.to_string(), medium);
+///     Ok(Box::new(channel.holding(arrival.permit)))
+/// }
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), TransportError> {
+/// let url = "mine://127.0.0.1:0".parse()?;
+/// let listener = dhlrs_net::listen(&url, 0, PortLimits::default(), handshake).await?;
+/// assert!(listener.is_local());
+/// # Ok(())
+/// # }
+/// ```
 ///
 /// # Errors
 ///
