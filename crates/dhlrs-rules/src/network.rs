@@ -24,6 +24,7 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::Expression;
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
@@ -37,7 +38,7 @@ pub(crate) use table::{Slot, Table};
 pub(crate) use times::latest;
 pub(crate) use view::{Tuple, View};
 
-use crate::{FactType, Functions, PAIRS_MAX, expression::Expression, type_mismatch::Faults};
+use crate::{FactType, Functions, PAIRS_MAX, type_mismatch::Faults};
 use node::{Node, Slots, State};
 pub(crate) use pairs::Exploded;
 use process::kept;
@@ -72,7 +73,7 @@ pub(crate) struct Network {
     dropped_tables: Vec<u32>,
     free_tables: Vec<u32>,
     /// The nodes of each cycle.
-    circles: BTreeMap<u32, Vec<NodeId>>,
+    cycles: BTreeMap<u32, Vec<NodeId>>,
     /// The times at which tests with `now` change their result, each with the affected node and tuple.
     alarms: BTreeSet<(i64, NodeId, SmallVec<Slot, 4>)>,
     /// The types whose conclusions may have changed.
@@ -108,7 +109,7 @@ impl Network {
             touched_tables: Vec::new(),
             dropped_tables: Vec::new(),
             free_tables: Vec::new(),
-            circles: BTreeMap::new(),
+            cycles: BTreeMap::new(),
             alarms: BTreeSet::new(),
             shown: BTreeSet::new(),
             matches: BTreeMap::new(),

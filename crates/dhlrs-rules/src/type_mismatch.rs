@@ -7,7 +7,9 @@ use std::{
 
 use dhlrs_bag::{Text, Value, formats::value_to_json};
 
-use crate::{FieldKind, printing::cut, value::is_document};
+use dhlrs_expr::{MismatchKind, is_document};
+
+use crate::printing::cut;
 
 /// The maximum size in bytes of a value in an example.
 const VALUE_BYTES_MAX: usize = 100;
@@ -15,7 +17,7 @@ const VALUE_BYTES_MAX: usize = 100;
 /// The type mismatches of one field or one conversion since the rule set was loaded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct Misfit {
+pub struct TypeMismatch {
     /// Where the mismatch occurred: a field such as `Site.seen`, or the words `a computed value`.
     pub place: Text,
     /// The number of mismatches. A value may be counted several times.
@@ -30,7 +32,7 @@ pub(crate) struct Faults {
     /// The number of values that were replaced by Null.
     pub(crate) nulls: Cell<u64>,
     /// The mismatch counts. There are at most two entries per field of the rule set, and two for computed values.
-    pub(crate) misfits: RefCell<BTreeMap<Site, Counted>>,
+    pub(crate) mismatches: RefCell<BTreeMap<Site, Counted>>,
     /// Whether some type mismatch has not been reported.
     pub(crate) has_news: Cell<bool>,
 }
@@ -49,19 +51,6 @@ pub(crate) struct Counted {
     pub(crate) is_reported: bool,
 }
 
-/// The reason why a value does not match its type.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Problem {
-    /// The value cannot be converted to this kind.
-    Conversion(FieldKind),
-    /// The value is compared with a value of this kind.
-    Comparison(FieldKind),
-    /// The value is the delay of a rule, and is not a duration.
-    Delay,
-    /// The value is the time of a fact, and is unreadable, implausible or earlier than the previous one.
-    Time,
-}
-
 impl Faults {
     /// Counts a mismatched value. `id` identifies the value's fact, and may be empty.
     #[cold]
@@ -70,9 +59,9 @@ impl Faults {
         field: Option<(u32, u32)>,
         id: &str,
         value: &Value,
-        problem: Problem,
+        problem: MismatchKind,
     ) {
-        let is_comparison = matches!(problem, Problem::Comparison(_));
+        let is_comparison = matches!(problem, MismatchKind::Comparison(_));
         if !is_comparison {
             self.nulls.set(self.nulls.get() + 1);
         }
@@ -80,8 +69,8 @@ impl Faults {
             field,
             is_comparison,
         };
-        let mut misfits = self.misfits.borrow_mut();
-        let counted = misfits.entry(site).or_insert_with(|| {
+        let mut mismatches = self.mismatches.borrow_mut();
+        let counted = mismatches.entry(site).or_insert_with(|| {
             self.has_news.set(true);
             Counted {
                 count: 0,
@@ -93,32 +82,25 @@ impl Faults {
     }
 }
 
-/// Whether one kind is text, and the other a number or a timestamp. Such values look alike but are never equal.
-#[inline]
-pub(crate) fn is_mixed(a: FieldKind, b: FieldKind) -> bool {
-    let is_measure = |kind: FieldKind| kind.is_number() || kind == FieldKind::Timestamp;
-    a == FieldKind::Text && is_measure(b) || b == FieldKind::Text && is_measure(a)
-}
-
-fn example(id: &str, value: &Value, problem: Problem) -> Text {
+fn example(id: &str, value: &Value, problem: MismatchKind) -> Text {
     let shown = cut(&value_to_json(value), VALUE_BYTES_MAX);
     let (own, at) = (value.type_name(), if id.is_empty() { "" } else { " at " });
     Text::from(match problem {
-        Problem::Time => format!(
+        MismatchKind::Time => format!(
             "{shown}{at}{id} is not a time since 2000 and between the fact's previous time and its arrival, so delays \
              count by the arrival; a local time needs a zone, as in `time \"Time\" in \"Europe/Berlin\"`"
         ),
         _ if is_document(value) => {
             format!("the object{at}{id} can only be passed to a call, and counts as null here")
         }
-        Problem::Conversion(kind) => format!(
+        MismatchKind::Conversion(kind) => format!(
             "the {own} {shown}{at}{id} cannot be converted to {}, and counts as null",
             kind.name()
         ),
-        Problem::Delay => format!(
+        MismatchKind::Delay => format!(
             "{shown}{at}{id} is neither seconds nor a text like \"5m\", so the rule reacts without a delay"
         ),
-        Problem::Comparison(kind) => format!(
+        MismatchKind::Comparison(kind) => format!(
             "the {own} {shown}{at}{id} is compared with a value of type {}, so it is neither equal to, less than \
              nor greater than that value; declare the field's type in its `fact` line",
             kind.name()

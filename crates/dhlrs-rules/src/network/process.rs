@@ -5,12 +5,11 @@ use smallvec::SmallVec;
 use super::{
     Network, Slot, Table, View,
     memory::Memory,
-    node::{Delta, NodeId, Op, Side, Slots, State},
+    node::{Delta, JoinKey, NodeId, Op, Side, Slots, State},
     pairs::{Exploded, Given},
     rows::Rows,
     window::Window,
 };
-use crate::expression::Expression;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
@@ -23,10 +22,10 @@ impl Network {
     /// Updates all nodes in dependency order.
     pub(crate) fn run(&mut self) {
         while let Some((part, node)) = self.queue.pop_first() {
-            match self.circles.get(&part) {
-                Some(circle) => {
-                    let circle = circle.clone();
-                    self.run_circle(part, &circle);
+            match self.cycles.get(&part) {
+                Some(cycle) => {
+                    let cycle = cycle.clone();
+                    self.run_cycle(part, &cycle);
                 }
                 None => self.process(node, Phase::All),
             }
@@ -35,16 +34,16 @@ impl Network {
 
     // Retracts everything that depended on removed facts, then re-derives the conclusions that still hold (the DRed
     // algorithm).
-    fn run_circle(&mut self, part: u32, circle: &[NodeId]) {
+    fn run_cycle(&mut self, part: u32, cycle: &[NodeId]) {
         for phase in [Phase::Minus, Phase::Plus] {
             if phase == Phase::Plus {
-                for &node in circle {
+                for &node in cycle {
                     self.change_rows(node, |rows, table| rows.derive_again(table));
                     self.fit_again(node);
                 }
             }
             loop {
-                let waiting: Vec<NodeId> = circle
+                let waiting: Vec<NodeId> = cycle
                     .iter()
                     .copied()
                     .filter(|node| self.has_input(*node, phase))
@@ -57,7 +56,7 @@ impl Network {
                     .for_each(|node| self.process(node, phase));
             }
         }
-        for &node in circle {
+        for &node in cycle {
             self.change_rows(node, |rows, table| {
                 rows.settle(table);
                 Delta::default()
@@ -401,12 +400,7 @@ struct Indexed {
     is_added: bool,
 }
 
-fn indexed(
-    view: &View<'_>,
-    facts: &mut Memory,
-    keys: &[Expression],
-    change: &Delta,
-) -> Vec<Indexed> {
+fn indexed(view: &View<'_>, facts: &mut Memory, keys: &[JoinKey], change: &Delta) -> Vec<Indexed> {
     let mut changes = Vec::with_capacity(change.minus.len() + change.plus.len());
     for &fact in &change.minus {
         if let Some(entry) = facts.remove(&[fact]) {

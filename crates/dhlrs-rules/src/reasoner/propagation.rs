@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{Text, Timestamp, Value};
+use dhlrs_expr::json_fields;
 
 use super::{Changed, Reasoner, fields};
 use crate::{
     Conclusion, HaltReason, PAIRS_MAX, Step,
     label::{label, path},
     network::{Exploded, Op, Slot},
-    value::json_fields,
 };
 
 impl Reasoner {
@@ -19,7 +19,7 @@ impl Reasoner {
         self.evaluate(Some(&mut changed), causes);
         let logs = self.write_own_facts(&mut changed);
         if self.network.faults.has_news.take() {
-            self.report_misfits();
+            self.report_type_mismatches();
         }
         let changed = changed.into_iter().filter(|(_, (old, new))| old != new);
         let conclusions = changed.map(|(path, (old, new))| Conclusion { path, old, new });
