@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
+use dhlrs_expr::FunctionOptions;
 use dhlrs_feed::FeedLinkId;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::LinkId;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
-use dhlrs_rules::FunctionOptions;
 use dhlrs_store::{Authority, Keys, Neighbour, Ruling, Store, StoreError};
 use dhlrs_wire::access::{Holder, Permit, Principal, StorePrefix};
 use dhlrs_wire::{BlobReply, KnownName, Refusal, Reply};

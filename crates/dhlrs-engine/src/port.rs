@@ -8,11 +8,11 @@ use std::sync::Arc;
 use dhlrs_bag::{Content, GuardedEdit, MsgId, Snapshot, SubscriberId};
 use dhlrs_blob::BlobHash;
 use dhlrs_clock::Stamp;
+use dhlrs_expr::{Fields, Outcome};
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Ending, LinkId, LinkInput, Peer};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
-use dhlrs_rules::{Fields, Outcome};
 pub use dhlrs_store::Turn;
 use dhlrs_store::{AttributionBatch, ErrandId, Image, Recovered, Work, Worked};
 use dhlrs_wire::access::Principal;
@@ -287,7 +287,7 @@ pub enum Output {
     /// The result of a resolver call is no longer needed.
     CancelResolve { store: StoreName, flight: FlightId },
     /// Call a function for a rule, then report [`Input::Called`]. The call may take
-    /// [`CALL_MS_MAX`](dhlrs_rules::CALL_MS_MAX) at most.
+    /// [`CALL_MS_MAX`](dhlrs_expr::CALL_MS_MAX) at most.
     Call {
         store: StoreName,
         errand: ErrandId,

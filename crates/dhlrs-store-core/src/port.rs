@@ -16,11 +16,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Content, GuardedEdit, Snapshot, SubscriberId};
+use dhlrs_expr::{Fields, Outcome};
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
-use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::{Answer, Delivery, Extra, Request, Revision, WritePurpose};
 

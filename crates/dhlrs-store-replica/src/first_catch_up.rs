@@ -2,7 +2,7 @@
 //! mirrors have seen.
 
 use dhlrs_clock::Time;
-use dhlrs_rules::CATCH_UP_MS_MAX;
+use dhlrs_expr::CATCH_UP_MS_MAX;
 use dhlrs_store_core::port::provenance::Currency;
 use dhlrs_store_core::state::State;
 

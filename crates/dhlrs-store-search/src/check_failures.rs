@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Changes, Timestamp, Tree};
+use dhlrs_expr::CheckedRecord;
 use dhlrs_path::Path;
-use dhlrs_rules::CheckedRecord;
 use dhlrs_store_core::config::check::Check;
 use dhlrs_wire::{Problem, ProblemKind};
 

@@ -1,7 +1,7 @@
 //! The filter and the sort of a search, with counters for their evaluation cost.
 
 use dhlrs_bag::{BagNode, Timestamp, Tree, Value};
-use dhlrs_rules::{Conditions, Formula};
+use dhlrs_expr::{Conditions, Formula};
 use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};
 
 use crate::lazy_fields::LazyFields;

@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 use dhlrs_bag::{BagNode, NodeId, Tree, Value};
+use dhlrs_expr::SortOrder;
 use dhlrs_path::Path;
-use dhlrs_rules::SortOrder;
 use dhlrs_wire::{Refusal, RefusalKind, Search, SearchPurpose};
 use serde::{Deserialize, Serialize};
 

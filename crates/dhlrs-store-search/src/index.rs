@@ -8,8 +8,8 @@ pub(crate) mod walk;
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, BagNode, Change, Timestamp, Tree, Value};
+use dhlrs_expr::{FieldTest, Formula, RecordField, value_order};
 use dhlrs_path::Pattern;
-use dhlrs_rules::{FieldTest, Formula, RecordField, value_order};
 use dhlrs_store_core::error::{StoreError, StoreErrorKind};
 use dhlrs_wire::IndexReport;
 use entries::{Entries, Entry, Span};

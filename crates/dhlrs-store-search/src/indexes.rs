@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Tree};
+use dhlrs_expr::RecordField;
 use dhlrs_path::{Pattern, StoreName};
-use dhlrs_rules::RecordField;
 use dhlrs_store_core::error::{StoreError, StoreErrorKind};
 use dhlrs_wire::IndexReport;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{BagNode, NodeId, Snapshot};
+use dhlrs_expr::Formula;
 use dhlrs_path::{Pattern, Step};
 use dhlrs_resolver::{Bindings, Bound};
-use dhlrs_rules::Formula;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Refusal, RefusalKind};
 

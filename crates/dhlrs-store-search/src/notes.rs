@@ -1,7 +1,7 @@
 //! The notes of a search.
 
 use dhlrs_bag::Value;
-use dhlrs_rules::FormulaNote;
+use dhlrs_expr::FormulaNote;
 use dhlrs_wire::{Note, NoteKind, SEARCH_FIELDS_MAX, Search};
 
 use crate::criteria::Criteria;

@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 
 use dhlrs_bag::marks::label_order;
 use dhlrs_bag::{BagNode, Value};
+use dhlrs_expr::SortOrder;
 use dhlrs_path::{Path, Step};
-use dhlrs_rules::SortOrder;
 
 use crate::cursor::Cursor;
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::slice;
 
 use dhlrs_bag::{BagNode, Label, marks};
-use dhlrs_rules::{Conditions, FieldTest, SortOrder};
+use dhlrs_expr::{Conditions, FieldTest, SortOrder};
 use dhlrs_wire::Refusal;
 
 use crate::criteria::Criteria;

@@ -1,7 +1,7 @@
 //! One search on one tree.
 
 use dhlrs_bag::{Timestamp, Tree, marks};
-use dhlrs_rules::{Conditions, Formula};
+use dhlrs_expr::{Conditions, Formula};
 use dhlrs_store_core::port::work::{Extent, Outcome};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search, SearchPurpose};

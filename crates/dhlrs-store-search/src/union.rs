@@ -7,7 +7,7 @@
 //! every candidate before it knew its first page.
 
 use dhlrs_bag::{BagNode, marks};
-use dhlrs_rules::{Conditions, FieldTest};
+use dhlrs_expr::{Conditions, FieldTest};
 
 use crate::index::Index;
 use crate::index::entries::Span;

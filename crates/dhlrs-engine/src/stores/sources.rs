@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
+use dhlrs_expr::FunctionOptions;
 use dhlrs_path::StoreName;
-use dhlrs_rules::FunctionOptions;
 use dhlrs_store::Input;
 use dhlrs_store::{Role, Source, Store, StoreCatalog, stores_behind};
 

@@ -7,8 +7,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Edit, Shown, Tree, Value, marks};
+use dhlrs_expr::RecordCheck;
 use dhlrs_path::{Path, Pattern, PatternStep};
-use dhlrs_rules::RecordCheck;
 use dhlrs_trigger::touches_below;
 
 use crate::error::{StoreError, StoreErrorKind};

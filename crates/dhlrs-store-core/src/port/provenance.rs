@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_bag::{Snapshot, Text, Timestamp};
+use dhlrs_expr::FactType;
 use dhlrs_path::{Path, Pattern, Step, StoreName};
-use dhlrs_rules::FactType;
 
 use crate::durable::freshness::UpToDate;
 

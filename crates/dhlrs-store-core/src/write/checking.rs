@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::{Bag, BagNode, Branch, Change, Edit, GuardedEdit, Label, Timestamp, Tree, marks};
 use dhlrs_clock::Time;
+use dhlrs_expr::CheckedRecord;
 use dhlrs_path::Path;
-use dhlrs_rules::CheckedRecord;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, WriteOrigin, WritePurpose};
 
 use crate::config::check::{Check, replaces_below, stored_paths};

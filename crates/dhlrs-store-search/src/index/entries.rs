@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::marks::label_order;
 use dhlrs_bag::{Label, Value};
-use dhlrs_rules::value_order;
+use dhlrs_expr::value_order;
 
 const CHUNK_ENTRIES_MAX: usize = 256;
 /// If a span has more than this many chunks, its size is estimated instead of counted.

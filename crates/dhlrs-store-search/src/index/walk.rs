@@ -1,7 +1,7 @@
 //! Walks an index in sort order, for a sort whose first key is the indexed field.
 
 use dhlrs_bag::marks::label_order;
-use dhlrs_rules::{SortOrder, value_order};
+use dhlrs_expr::{SortOrder, value_order};
 
 use crate::cursor::Cursor;
 use crate::index::entries::{Entries, Entry, Span};

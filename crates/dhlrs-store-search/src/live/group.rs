@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::marks::NumberedPattern;
 use dhlrs_bag::{BagNode, Value};
+use dhlrs_expr::{RecordField, value_order};
 use dhlrs_path::Pattern;
-use dhlrs_rules::{RecordField, value_order};
 
 #[derive(Debug)]
 pub(super) struct Group {

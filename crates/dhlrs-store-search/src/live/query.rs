@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, Label, Snapshot, Timestamp, Tree, Value, marks};
+use dhlrs_expr::{Formula, value_order};
 use dhlrs_path::Path;
-use dhlrs_rules::{Formula, value_order};
 use dhlrs_store_core::port::work::{Extent, Outcome};
 use dhlrs_store_core::request::RequestId;
 use dhlrs_wire::{Refusal, Search};

@@ -1,8 +1,8 @@
 //! Passes each step of the store to the logic of its kind.
 
 use dhlrs_clock::Time;
+use dhlrs_expr::Outcome;
 use dhlrs_feed::Run;
-use dhlrs_rules::Outcome;
 use dhlrs_store_core::kinds::concluded::Concluded;
 use dhlrs_store_core::kinds::neighbours::Neighbours;
 use dhlrs_store_core::kinds::owned;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use dhlrs_expr::FunctionOptions;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::Resolvers;
-use dhlrs_rules::FunctionOptions;
 use dhlrs_store_core::config::Config;
 use dhlrs_store_core::error::StoreError;
 use dhlrs_store_core::port::strong::Role;
