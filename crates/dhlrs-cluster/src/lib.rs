@@ -45,6 +45,9 @@ mod queue;
 mod tasks;
 mod topic;
 
+// Its feature `websocket` gives the node of each member that transport.
+use dhlrs_transport_builtin as _;
+
 pub use actor::context::HostOptions;
 pub use actor::effects::ACTOR_JOBS_MAX;
 pub use actor::{ACTOR_ARGUMENTS_BYTES_MAX, ACTOR_CALLS_MAX, Actor};

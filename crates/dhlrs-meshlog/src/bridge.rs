@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use dhlrs_node::{Identity, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_transport_reticulum::{ANNOUNCE_EVERY, Mesh, MeshAddress, MeshListener, MeshService};
+use dhlrs_transport_reticulum::{
+    ANNOUNCE_EVERY, Mesh, MeshAddress, MeshListener, MeshService, ReticulumTransport,
+};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{Notify, mpsc};
@@ -77,7 +79,9 @@ impl Bridge {
             let key = Identity::load_or_create(key_file);
             let key =
                 key.map_err(|cause| BridgeError::caused_by(BridgeErrorKind::Directory, cause))?;
-            Ok(key.reticulum().identity().clone())
+            Ok(ReticulumTransport::new(&key.secret_bytes())
+                .identity()
+                .clone())
         })?;
         let identity = log.identity().clone();
         Ok(Self {

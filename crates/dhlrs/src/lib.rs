@@ -168,3 +168,10 @@ pub mod builders;
 #[cfg(doctest)]
 mod manual;
 pub mod prelude;
+#[cfg(feature = "reticulum")]
+mod reticulum_identity;
+
+#[cfg(feature = "reticulum")]
+pub use reticulum_identity::ReticulumIdentity;
+// Its features select the transports that a node has by default.
+use dhlrs_transport_builtin as _;

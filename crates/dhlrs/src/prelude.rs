@@ -4,6 +4,8 @@
 
 pub use std::time::Duration;
 
+#[cfg(feature = "reticulum")]
+pub use crate::ReticulumIdentity;
 #[cfg(feature = "cluster")]
 pub use crate::cluster::{
     ActorContext, Cluster, ClusterConfig, ClusterError, ClusterErrorKind, DHashMap, HostOptions,

@@ -10,7 +10,7 @@ use crate::{
 
 const FORMAT: &str = "--format={p}: {f}";
 /// The crates whose features select brokers. The demo has no brokers, so these and the crates above them are compiled again.
-const WITH_BROKERS: [&str; 3] = ["dhlrs", "dhlrs-cli", "dhlrs-node"];
+const WITH_BROKERS: [&str; 3] = ["dhlrs", "dhlrs-cli", "dhlrs-transport-builtin"];
 
 /// Each package has the same features in all builds of CI. The demo differs from the largest build only by its brokers.
 pub(super) fn features_agree(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {

@@ -104,12 +104,11 @@ impl Identity {
         self.signer().public_key()
     }
 
-    /// Returns the `rns://` transport for a node with this identity. The transport's address stays the same as long as
-    /// the key does.
-    #[cfg(feature = "reticulum")]
+    /// Returns the secret key, from which a radio transport derives its address.
+    #[doc(hidden)]
     #[must_use]
-    pub fn reticulum(&self) -> dhlrs_transport_reticulum::ReticulumTransport {
-        dhlrs_transport_reticulum::ReticulumTransport::new(&self.secret.to_bytes())
+    pub fn secret_bytes(&self) -> [u8; 32] {
+        self.secret.to_bytes()
     }
 
     pub(crate) fn signer(&self) -> Ed25519Signer {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use dhlrs_engine::Engine;
 use dhlrs_transport::Registry;
+use dhlrs_transport_builtin::parse_url;
 use dhlrs_wire::ProblemKind;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -15,7 +16,6 @@ use crate::mailbox::principals::Principals;
 use crate::net::dialer::{Dialer, Outcome};
 use crate::net::known_keys::KnownKeys;
 use crate::net::listener::Bound;
-use crate::net::transports::url;
 
 /// Opens links and listeners of a node. Cheap to clone; it does not keep the node alive.
 #[doc(hidden)]
@@ -32,7 +32,7 @@ pub struct Linker {
 impl Linker {
     /// See [`Node::dial`](crate::Node::dial).
     pub async fn dial(&self, text: &str) -> NodeError {
-        let url = match url(&self.registry, text) {
+        let url = match parse_url(&self.registry, text) {
             Ok(url) => url,
             Err(error) => return NodeError::connecting(error),
         };
@@ -70,7 +70,7 @@ impl Linker {
         text: &str,
         is_local: bool,
     ) -> Result<(String, BoxFuture<'static, ()>), NodeError> {
-        let url = url(&self.registry, text).map_err(NodeError::listening)?;
+        let url = parse_url(&self.registry, text).map_err(NodeError::listening)?;
         let bound = Bound::bind(
             &self.registry,
             &url,

@@ -180,7 +180,7 @@ impl NodeBuilder {
     }
 
     /// Uses `transport` for URLs with this `scheme`. The features `websocket`, `tcp`, `nats`, `redis`, `kafka` and `mqtt`
-    /// provide default transports without credentials or certificates, for the schemes that are not given here.
+    /// of `dhlrs` provide default transports without credentials or certificates, for the schemes that are not given here.
     pub fn transport(mut self, scheme: &str, transport: impl Transport + 'static) -> Self {
         self.transports
             .push((scheme.to_owned(), Arc::new(transport)));
@@ -188,8 +188,7 @@ impl NodeBuilder {
     }
 
     /// Uses this transport for `ws://` and `wss://`, for example to configure certificates.
-    #[cfg(feature = "websocket")]
-    pub fn web_socket(mut self, transport: dhlrs_transport_websocket::WebSocketTransport) -> Self {
+    pub fn web_socket(mut self, transport: impl Transport + 'static) -> Self {
         let transport: Arc<dyn Transport> = Arc::new(transport);
         self.transports.push(("ws".to_owned(), transport.clone()));
         self.transports.push(("wss".to_owned(), transport));

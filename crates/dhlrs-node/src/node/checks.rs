@@ -11,7 +11,7 @@ use crate::config::store_kind::StoreKind;
 use crate::config::store_options::StoreOptions;
 use crate::disk::DataDirectory;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::net::transports::{message_broker, url};
+use crate::net::transports::message_broker;
 use crate::topics::TopicUse;
 use crate::topics::messages::levels::{TopicMap, placeholder};
 use crate::topics::messages::port::server_of;
@@ -188,7 +188,8 @@ pub(super) fn topics(
     for options in stores {
         let name = options.name.clone()?;
         for (pattern, text, used_for) in topic_uses(options)? {
-            let url = url(registry, text).map_err(NodeError::connecting)?;
+            let url = dhlrs_transport_builtin::parse_url(registry, text)
+                .map_err(NodeError::connecting)?;
             if message_broker(registry, &url).is_some() {
                 let topic = (name.clone(), pattern.clone(), url, used_for);
                 topics.push(at_message_broker(

@@ -16,6 +16,7 @@ use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::file_names::FORMAT;
 use dhlrs_store::ControlKeeper;
 use dhlrs_transport::{Registry, TransportUrl};
+use dhlrs_transport_builtin::{registry, with_keyed};
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 
@@ -55,7 +56,7 @@ use crate::net::known_keys::KnownKeys;
 use crate::net::linker::Linker;
 use crate::net::listener::Bound;
 use crate::net::mesh::Membership;
-use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
+use crate::net::transports::{check_link_options, radio, urls};
 use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
 use crate::node::store_plan::StorePlan;
@@ -87,7 +88,9 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         builder = builder.keep_history(time);
     }
     let joined = follow_invitation(&mut builder)?;
-    let registry = transports(&builder.transports, builder.links_max)?;
+    let registry = registry(&builder.transports, builder.links_max).map_err(|error| {
+        NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
+    })?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
     check_link_options(&connects, &listens)?;
@@ -98,7 +101,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         None => None,
     };
     let identity = identity(&builder, data.as_deref())?;
-    let registry = Arc::new(with_keyed(registry, &identity));
+    let registry = Arc::new(with_keyed(registry, &identity.secret_bytes()));
     let mut ports = Ports::new();
     for (name, (url, options)) in take(&mut builder.command_functions) {
         let function = commands::function(&name, (&url, options), &registry, &mut ports)?;

@@ -1,7 +1,7 @@
 //! Nodes that restart, depart, or miss a packet.
 
 use dhlrs::reticulum::Radio;
-use dhlrs::{Node, StoreOptions};
+use dhlrs::{Node, ReticulumIdentity, StoreOptions};
 use tokio::time::{Instant, sleep};
 
 use crate::field::{HOUR, MINUTE, Site, become_equal, identity, travel_time, until};

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use dhlrs::reticulum::{Radio, Station};
-use dhlrs::{Identity, Node, NodeBuilder, NodeHandle, StoreHandle, StoreOptions};
+use dhlrs::{
+    Identity, Node, NodeBuilder, NodeHandle, ReticulumIdentity, StoreHandle, StoreOptions,
+};
 use tokio::time::{Instant, sleep};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);

@@ -1,7 +1,7 @@
 //! Nodes that know no address of each other.
 
 use dhlrs::reticulum::Radio;
-use dhlrs::{Node, StoreOptions};
+use dhlrs::{Node, ReticulumIdentity, StoreOptions};
 use tokio::time::{sleep, timeout};
 
 use crate::field::{HOUR, MINUTE, Site, become_equal, identity, travel_time};

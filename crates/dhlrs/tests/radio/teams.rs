@@ -2,7 +2,7 @@
 
 use dhlrs::reticulum::Radio;
 use dhlrs::transport::MemoryPubSub;
-use dhlrs::{Node, NodeErrorKind, StoreOptions};
+use dhlrs::{Node, NodeErrorKind, ReticulumIdentity, StoreOptions};
 use tokio::time::sleep;
 
 use crate::field::{HOUR, MINUTE, Site, arrives, base_url, become_equal, identity};

@@ -12,7 +12,7 @@ use super::levels::{checked_level, levels_of, placeholder};
 use super::payload;
 use super::port::{Command, Port, Ports, server_of};
 use crate::error::{NodeError, NodeErrorKind};
-use crate::net::transports::{message_broker, url};
+use crate::net::transports::message_broker;
 use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
 
 /// The default age at which a command is given up. The broker then keeps it as long again.
@@ -38,7 +38,7 @@ pub(crate) fn function(
             format!("the function {name}: {text}: {why}"),
         )
     };
-    let url = url(registry, text).map_err(NodeError::connecting)?;
+    let url = dhlrs_transport_builtin::parse_url(registry, text).map_err(NodeError::connecting)?;
     let levels = levels_of(&url).map_err(wrong)?;
     let is_whole = |level: &String| placeholder(level).is_some() || !level.contains(['{', '}']);
     if message_broker(registry, &url).is_none() || levels.is_empty() || !levels.iter().all(is_whole)
