@@ -1,7 +1,7 @@
 //! The attachments that a tree refers to.
 
 use dhlrs_bag::{BagNode, Value};
-use dhlrs_node::BlobId;
+use dhlrs_node_core::BlobId;
 use dhlrs_path::Path;
 
 /// The attachments at and below a bag node.

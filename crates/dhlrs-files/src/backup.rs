@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use dhlrs_node::NodeError;
+use dhlrs_node_core::NodeError;
 use dhlrs_storage::file_names::{
     ACCESS_BACKUP, ACCESS_COPY, LISTED_KEYS, LOCK, MESH_PREFIX, MOVE_LOCK, NODE_FILES,
 };

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::{fmt, io};
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind};
-use dhlrs_node::{ErrorKind, NodeError, NodeErrorKind};
+use dhlrs_node_core::{ErrorKind, NodeError, NodeErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_storage::{StorageError, StorageErrorKind};
 use dhlrs_wire::Revision;
@@ -126,7 +126,7 @@ impl FileError {
     /// Returns the error of the failed request, which includes the refusal and whether the outcome is unknown. `None`:
     /// this error was not caused by a request.
     #[must_use]
-    pub fn request(&self) -> Option<&dhlrs_node::Error> {
+    pub fn request(&self) -> Option<&dhlrs_node_core::Error> {
         self.source.as_ref()?.downcast_ref()
     }
 
@@ -186,15 +186,15 @@ impl FileError {
     }
 }
 
-impl From<dhlrs_node::Error> for FileError {
-    fn from(cause: dhlrs_node::Error) -> Self {
+impl From<dhlrs_node_core::Error> for FileError {
+    fn from(cause: dhlrs_node_core::Error) -> Self {
         Self::of(FileErrorKind::Request(cause.kind()), cause)
     }
 }
 
 impl From<ParsePathError> for FileError {
     fn from(cause: ParsePathError) -> Self {
-        dhlrs_node::Error::from(cause).into()
+        dhlrs_node_core::Error::from(cause).into()
     }
 }
 

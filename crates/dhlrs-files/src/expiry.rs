@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Branch, Row, Timestamp, Value, marks};
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::{EXTRAS_MAX, RefusalKind, Ttl};
 

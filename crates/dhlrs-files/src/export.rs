@@ -20,7 +20,9 @@ use dhlrs_bag::formats::{
     JsonDocumentWriter, LossKind, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
 };
 use dhlrs_bag::{Attributes, Row, Value, marks};
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, GetBuilder, IntoPath, ReadBuilder, RowStream, StoreHandle};
+use dhlrs_node_core::{
+    DEFAULT_TIMEOUT_MS, GetBuilder, IntoPath, ReadBuilder, RowStream, StoreHandle,
+};
 use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
 use dhlrs_reducer::FieldRecords;
 use dhlrs_wire::{Note, PastPoint, ReadRow, RefusalKind, Revision, View};
@@ -75,7 +77,7 @@ pub struct ExportReport {
     pub attachments_missing: Vec<Path<'static>>,
     /// The number of field records omitted from the export of a whole replicated store. Field records are stored
     /// outside the tree. `Err`: the request for this number failed.
-    pub records_left_out: Result<u64, dhlrs_node::Error>,
+    pub records_left_out: Result<u64, dhlrs_node_core::Error>,
     /// Notes on derived values and conflicts that the export does not show.
     pub notes: Vec<Note>,
 }
@@ -323,7 +325,7 @@ impl OpenExport {
 pub async fn count_field_records(
     store: &StoreHandle,
     timeout: Option<Duration>,
-) -> Result<u64, dhlrs_node::Error> {
+) -> Result<u64, dhlrs_node_core::Error> {
     let records = store.get(Path::ROOT).reduced_by(FieldRecords::VIEW);
     match timeout.into_iter().fold(records, GetBuilder::timeout).await {
         // Only a replicated store has field records.

@@ -6,7 +6,7 @@ use std::path::Path as FilePath;
 use std::sync::Arc;
 
 use dhlrs_json::Listing;
-use dhlrs_node::{Error, attribution_source, log_source};
+use dhlrs_node_core::{Error, attribution_source, log_source};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_storage::{KeptHistory, OsVfs};
 use dhlrs_store::{ChangeLogReader, LogSource, PastEvents, ReplayCache};

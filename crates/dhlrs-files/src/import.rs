@@ -32,7 +32,7 @@ use std::path::{Path as FilePath, PathBuf};
 use std::time::Duration;
 
 use dhlrs_bag::formats::TextEncoding;
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
+use dhlrs_node_core::{DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::RevisionFrom;
 

@@ -5,7 +5,7 @@ use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
 use dhlrs_bag::Timestamp;
-use dhlrs_node::{attribution_source, reading_keys};
+use dhlrs_node_core::{attribution_source, reading_keys};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER, STORES};
 use dhlrs_storage::{DataDir, LogHistory, LogPosition, OsVfs, Recovered};

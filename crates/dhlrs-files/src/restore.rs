@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition, Timestamp};
-use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
+use dhlrs_node_core::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_store::{BranchChange, NEIGHBOURS_MAX, RESTORED_WITH_REACTIONS};
 use dhlrs_wire::{EXTRAS_MAX, PastPoint, RESTORED_WITHOUT_REACTIONS, RefusalKind, Revision, View};
@@ -409,7 +409,7 @@ impl Restoring<'_> {
         let parts = in_parts(edits);
         self.progress.total = Some(parts.len() as u64);
         for part in parts {
-            let partly = |cause: dhlrs_node::Error| {
+            let partly = |cause: dhlrs_node_core::Error| {
                 FileError::from(cause).at("the branch may have been restored only in part")
             };
             let written = self

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs_bag::{BRANCH_NODES_MAX, Bag, BranchBuilder, Content, Edit, Row, marks};
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::{DEPTH_MAX, Path};
 use dhlrs_wire::{ReadRow, Revision, View};
 

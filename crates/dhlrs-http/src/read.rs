@@ -20,7 +20,7 @@ use dhlrs_bag::formats::{
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_json::document::value_json;
 use dhlrs_json::{chosen, match_json, past_point, query_value};
-use dhlrs_node::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
+use dhlrs_node_core::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_wire::{PastPoint, ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;

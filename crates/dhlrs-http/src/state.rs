@@ -14,7 +14,7 @@ pub(crate) mod users;
 
 use std::sync::{Arc, Mutex};
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use tokio::sync::Semaphore;
 
 use crate::access::files::Senders;

@@ -18,7 +18,7 @@ use axum::response::Response;
 use dhlrs_bag::{Attributes, Content, Edit, Label, Position, Precondition, Value};
 use dhlrs_json::document::{Action, NewItem, Placement, Steps, last_label};
 use dhlrs_json::placed_members;
-use dhlrs_node::{StoreHandle, WriteBuilder};
+use dhlrs_node_core::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::time::{Duration, UNIX_EPOCH};
 
 use dhlrs_bag::{Attributes, Name, Value};
-use dhlrs_node::{Error, Reading, StoreHandle, Watch, WatchEvent};
+use dhlrs_node_core::{Error, Reading, StoreHandle, Watch, WatchEvent};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{RefusalKind, View};
 use futures_util::FutureExt;

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use dhlrs_node::{Identity, StoreHandle};
+use dhlrs_node_core::{Identity, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_transport_reticulum::{
     ANNOUNCE_EVERY, Mesh, MeshAddress, MeshListener, MeshService, ReticulumTransport,

@@ -22,7 +22,7 @@ pub enum BridgeErrorKind {
     InUse,
     /// The path is invalid for a bridge: it must not contain an index or a query.
     BadPath,
-    /// The store cannot be watched. The source is the [`Error`](dhlrs_node::Error) of the node.
+    /// The store cannot be watched. The source is the [`Error`](dhlrs_node_core::Error) of the node.
     Store,
 }
 

@@ -2,37 +2,24 @@
 
 mod admission;
 pub(crate) mod builder;
-mod checks;
 mod delivery;
 pub(crate) mod joining;
-mod shards;
 mod start;
-mod store_plan;
-mod templates;
-mod topic_tasks;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
+use dhlrs_node_core::internal::{DriverTask, Offers, Shared, Tasks, random_bytes};
+use dhlrs_node_core::{
+    DEFAULT_TIMEOUT_MS, Error, ErrorKind, Linker, NodeError, NodeErrorKind, NodeHandle, StoreGroup,
+    StoreHandle, StrongPort,
+};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::access::StorePrefix;
 use dhlrs_wire::{RefusalKind, Status, TopicStatus};
-use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
-use crate::api::attachments::offers::Offers;
-use crate::api::node_handle::NodeHandle;
-use crate::api::store_group::StoreGroup;
-use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::entropy::random_bytes;
-use crate::error::{Error, ErrorKind, NodeError, NodeErrorKind};
-use crate::mailbox::command::Command;
-use crate::mailbox::shared::Shared;
-use crate::mailbox::strong_port::StrongPort;
-use crate::net::linker::Linker;
 use crate::node::builder::NodeBuilder;
-use crate::supervisor::{Supervisor, Tasks};
 
 /// One running process: an identity, a name, transports and stores.
 ///
@@ -45,33 +32,13 @@ use crate::supervisor::{Supervisor, Tasks};
 #[derive(Debug)]
 pub struct Node {
     pub(crate) shared: Arc<Shared>,
-    running: Running,
+    driver: DriverTask,
     // Listeners and dialers; they end with the node.
     outside: Tasks,
     linker: Linker,
     offers: Offers,
     /// The ports of the strong stores, until they are taken.
     ports: Vec<StrongPort>,
-}
-
-/// The driver's task, which ends when this is dropped.
-#[derive(Debug)]
-pub(crate) struct Running {
-    task: JoinHandle<()>,
-    supervisor: Supervisor,
-}
-
-impl Running {
-    pub(crate) fn new(task: JoinHandle<()>, supervisor: Supervisor) -> Self {
-        Self { task, supervisor }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.supervisor.note_dropped();
-        self.task.abort();
-    }
 }
 
 impl Node {
@@ -111,7 +78,7 @@ impl Node {
 
     pub(crate) fn new(
         shared: Arc<Shared>,
-        running: Running,
+        driver: DriverTask,
         outside: Tasks,
         linker: Linker,
         offers: Offers,
@@ -119,7 +86,7 @@ impl Node {
     ) -> Self {
         Self {
             shared,
-            running,
+            driver,
             outside,
             linker,
             offers,
@@ -223,7 +190,9 @@ impl Node {
             return Err(Error::new(ErrorKind::BadPath, message));
         }
         match name.strip_prefix("//") {
-            Some(name) if self.only_connects() => self.store_of_neighbour(name.parse()?).await,
+            Some(name) if self.shared.only_connects() => {
+                self.store_of_neighbour(name.parse()?).await
+            }
             _ => NodeHandle::from(self).store(name),
         }
     }
@@ -240,20 +209,14 @@ impl Node {
             .parse()
             .map_err(|why: &str| Error::new(ErrorKind::BadPath, why))?;
         let node = match node {
-            "/" if self.only_connects() => {
+            "/" if self.shared.only_connects() => {
                 let store = self.store_of_neighbour(prefix.start().clone()).await?;
-                store.address.node().clone()
+                store.address().node().clone()
             }
             "" | "/" => self.name().clone(),
             node => node.parse()?,
         };
         Ok(NodeHandle::from(self).group(node, prefix, None))
-    }
-
-    fn only_connects(&self) -> bool {
-        self.shared.published.is_empty()
-            && self.shared.templates.given.is_empty()
-            && !self.shared.neighbours.borrow().answers.is_empty()
     }
 
     async fn store_of_neighbour(&self, name: StoreName) -> Result<StoreHandle, Error> {
@@ -275,7 +238,7 @@ impl Node {
     /// unreachable store is detected only by the first request.
     #[must_use]
     pub fn remote(&self, store: &StoreAddress) -> StoreHandle {
-        StoreHandle::new(self.shared.clone(), store.clone())
+        NodeHandle::from(self).handle(store)
     }
 
     /// A handle to a local or remote store.
@@ -321,24 +284,12 @@ impl Node {
     pub async fn shutdown(mut self) {
         delivery::deliver(&self.shared, &self.offers, !self.listen_urls().is_empty()).await;
         self.outside.shutdown().await;
-        let (stopped, has_stopped) = oneshot::channel();
-        if self
-            .shared
-            .commands
-            .send(Command::Shutdown(stopped))
-            .await
-            .is_ok()
-        {
-            // An error also means that the driver has stopped.
-            let _ = has_stopped.await;
-        }
-        let _ = (&mut self.running.task).await;
+        self.driver.shut_down(&self.shared).await;
     }
 }
 
 impl From<&Node> for NodeHandle {
     fn from(node: &Node) -> Self {
-        let shared = node.shared.clone();
-        Self { shared }
+        Self::new(node.shared.clone())
     }
 }

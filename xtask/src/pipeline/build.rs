@@ -24,8 +24,13 @@ pub(crate) const FEATURES: &str = "test-features/brokers";
 pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls";
 pub(crate) const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
 /// The packages whose doctests run in CI. The last one has none, and selects the features.
-pub(crate) const WITH_MAIN_DOCTESTS: [&str; 4] =
-    ["dhlrs", "dhlrs-cluster", "dhlrs-node", SHARED_FEATURES];
+pub(crate) const WITH_MAIN_DOCTESTS: [&str; 5] = [
+    "dhlrs",
+    "dhlrs-cluster",
+    "dhlrs-node",
+    "dhlrs-node-core",
+    SHARED_FEATURES,
+];
 /// The packages whose examples end by themselves.
 const WITH_EXAMPLES: [&str; 4] = [
     "dhlrs",

@@ -83,7 +83,8 @@ fn constant(package: &str, line: &str) -> Option<Constant> {
     let (name, rest) = line.split_once("const ")?.1.split_once(": ")?;
     let expression = rest.split_once(" = ").map_or("", |(_, after)| after);
     Some(Constant {
-        crate_name: package.replace('-', "_"),
+        // `dhlrs-node` re-exports the constants of its core.
+        crate_name: package.replace("-node-core", "-node").replace('-', "_"),
         name: name.to_owned(),
         value: expression.strip_suffix(';').and_then(evaluate),
     })

@@ -39,7 +39,7 @@ const EXEMPT: &[&str] = &[
     "dhlrs-cli/src/arguments/home.rs",
     "dhlrs-cli/src/client.rs",
     // This compares a message with the text of its own cause.
-    "dhlrs-node/src/error/chain.rs",
+    "dhlrs-node-core/src/error/chain.rs",
     // A NATS server reports these errors only as text.
     "dhlrs-transport-nats/src/session.rs",
 ];

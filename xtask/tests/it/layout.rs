@@ -1,4 +1,4 @@
-//! The order of the modules in the large crates, as ARCHITECTURE.md states it.
+//! The order of the modules in the large crates, as their documentation states it.
 
 #![expect(
     clippy::unwrap_used,
@@ -30,9 +30,20 @@ fn no_import_of_the_engine_points_up() {
 #[test]
 fn no_import_of_the_node_points_up() {
     check(
-        "dhlrs-node",
-        "examples error supervisor clock entropy config disk setup mailbox net runtime api topics admin node",
+        "dhlrs-node-core",
+        "examples error supervisor clock entropy config disk setup mailbox plan net runtime api admin wiring internal",
     );
+    check(
+        "dhlrs-node-topics",
+        "event structured command batch_builder task leader publishing reconciliation consuming replicating \
+         messages runner checks plan",
+    );
+    check(
+        "dhlrs-node-access",
+        "file_watch removals access_text access_source access_copy access_file cluster_rights rights grants \
+         notes principals sign_in requests",
+    );
+    check("dhlrs-node", "admin node");
 }
 
 #[test]
@@ -95,7 +106,7 @@ fn check(package: &str, order: &str) {
             }
         }
     }
-    assert!(checked > 50, "only {checked} paths were found");
+    assert!(checked > 10, "only {checked} paths were found");
     assert!(upward.is_empty(), "{upward:#?}");
 }
 

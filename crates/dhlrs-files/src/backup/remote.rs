@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::NodeName;
 use dhlrs_storage::{BackupWriter, OsVfs};
 use dhlrs_wire::access::{AdminReply, AdminRequest};

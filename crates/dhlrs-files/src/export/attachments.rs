@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dhlrs_bag::{Label, Row};
 use dhlrs_document::exported_file_name;
-use dhlrs_node::{BlobHash, StoreHandle};
+use dhlrs_node_core::{BlobHash, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::RefusalKind;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::{Note, NoteKind};
 

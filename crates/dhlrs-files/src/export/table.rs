@@ -10,7 +10,7 @@ use dhlrs_bag::formats::CSV_ROW_BYTES_MAX;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, Content, Label, Row, Value};
 use dhlrs_document::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name};
-use dhlrs_node::Hit;
+use dhlrs_node_core::Hit;
 use dhlrs_path::Path;
 
 use super::record::{RECORD_BYTES_MAX, by_places};

@@ -8,7 +8,7 @@ use dhlrs_bag::{
     Value, marks,
 };
 use dhlrs_document::{PlanErrorKind, plan_import, retyped};
-use dhlrs_node::WriteBuilder;
+use dhlrs_node_core::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_bag::{Branch, Label, Row};
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
 use dhlrs_wire::{Refusal, RefusalKind, View};

@@ -6,7 +6,7 @@ use dhlrs_bag::document::{Action, ImportPart};
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, BRANCH_NODES_MAX, Bag, Branch, Content, Edit, GuardedEdit};
 use dhlrs_document::check_dotted;
-use dhlrs_node::{StoreHandle, WriteBuilder};
+use dhlrs_node_core::{StoreHandle, WriteBuilder};
 use dhlrs_path::{Dotted, Path};
 use dhlrs_wire::{Refusal, RefusalKind, View, WriteOutcome};
 use tokio::sync::mpsc;
@@ -160,9 +160,11 @@ async fn in_labels(
         let missing = path.tail(path.depth() - depth);
         if !missing.is_root() && Shape::of(&row.attributes) == Some(Shape::List) {
             let message = format!("`{}` is no item of the list", path.head(depth + 1));
-            return Err(
-                dhlrs_node::Error::from(Refusal::new(RefusalKind::BadPosition, message)).into(),
-            );
+            return Err(dhlrs_node_core::Error::from(Refusal::new(
+                RefusalKind::BadPosition,
+                message,
+            ))
+            .into());
         }
         let has_items =
             row.children > 0 || row.value.is_some_and(|value| value.as_list().is_some());
@@ -182,7 +184,7 @@ async fn in_labels(
             &[],
             true,
         )
-        .map_err(dhlrs_node::Error::from)?;
+        .map_err(dhlrs_node_core::Error::from)?;
         return Ok((labelled, has_items && missing.is_root()));
     }
     Ok((path.clone(), false))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
 use dhlrs_bag::{Bag, BagNode, Content, Edit, Timestamp, Value};
-use dhlrs_node::BlobHash;
+use dhlrs_node_core::BlobHash;
 use dhlrs_path::Path;
 use dhlrs_store::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS};
 use dhlrs_store::{Deadline, PastBranch};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Bag, Name, Value};
-use dhlrs_node::{Error, StoreHandle};
+use dhlrs_node_core::{Error, StoreHandle};
 use dhlrs_path::{Path, StoreAddress};
 use dhlrs_wire::views;
 

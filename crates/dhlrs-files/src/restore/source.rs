@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_store::{BranchChange, EncodedAnswer, PastBranch};
 use dhlrs_wire::{PastPoint, ReadTree};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use dhlrs_bag::{Bag, BagNode, Edit, Label, Name, Timestamp, Value, marks};
-use dhlrs_node::BlobId;
+use dhlrs_node_core::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
 use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES, expires_ms, is_claim};

@@ -15,7 +15,8 @@ use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::Arc;
 
-use dhlrs_node::{FileChange, NodeHandle};
+use dhlrs_node_access::{FileChange, end_sign_in};
+use dhlrs_node_core::NodeHandle;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 use jsonwebtoken::{AlgorithmFamily, Header};
@@ -238,7 +239,7 @@ impl Jwt {
                 let is_kept =
                     |old: &Key| trust.keys().any(|key| key.fingerprint == old.fingerprint);
                 if !Arc::ptr_eq(&known.settings, &trust.settings) || !known.keys().all(is_kept) {
-                    node.end_sign_in(None).await;
+                    end_sign_in(&node, None).await;
                 }
                 known = trust;
             }

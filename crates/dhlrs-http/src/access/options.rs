@@ -59,7 +59,7 @@ impl Options {
 
     /// Lets every caller read and write all stores except rule stores, unless tokens are configured. That includes the
     /// other users of the machine, so use this option only behind the program's own login. It has no effect at a node that
-    /// has an access file, or [requires authentication](dhlrs_node::NodeBuilder::require_auth).
+    /// has an access file, or requires authentication with `NodeBuilder::require_auth`.
     pub fn trust_all_callers(mut self) -> Self {
         if matches!(self.callers, Callers::OwnUser) {
             self.callers = Callers::All;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::{fmt, fs};
 
 use dhlrs_bag::formats::read_lines;
-use dhlrs_node::{FileChange, NodeHandle};
+use dhlrs_node_access::FileChange;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_storage::{OsVfs, Readers, Vfs};
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind, words_of_lines};
 use tokio::sync::watch;

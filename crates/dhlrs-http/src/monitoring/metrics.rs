@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_node::{NodeHandle, wall_time};
+use dhlrs_node_core::{NodeHandle, wall_time};
 use dhlrs_path::{StoreAddress, StoreName};
 use prometheus_client::encoding::prometheus_text::{CONTENT_TYPE, encode};
 use prometheus_client::metrics::counter::Counter;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::{Names, feeds_value, status_value, store_value};
-use dhlrs_node::{Error, NodeHandle, StoreHandle};
+use dhlrs_node_core::{Error, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::status_view::STATUS;
@@ -187,7 +187,7 @@ async fn add_memory(node: &NodeHandle, document: &mut Json) {
         "needed_bytes": memory.needed_bytes,
         "max_bytes": memory.bytes_max,
         "is_enforced": memory.bytes_max.is_some(),
-        "resident_bytes": dhlrs_node::resident_bytes(),
+        "resident_bytes": dhlrs_node_core::resident_bytes(),
     });
     for row in rows_of(document, "stores") {
         if let Some(store) = row["name"]

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_json::row_json;
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, RowStream, SearchBuilder, StoreHandle};
+use dhlrs_node_core::{DEFAULT_TIMEOUT_MS, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{ReadRow, RefusalKind, View};
 

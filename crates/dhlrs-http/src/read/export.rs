@@ -8,7 +8,7 @@ use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_files::QueryTable;
 use dhlrs_json::document::content_json;
-use dhlrs_node::{HitStream, IntoSelection, StoreHandle};
+use dhlrs_node_core::{HitStream, IntoSelection, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, View};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use dhlrs_node::{SearchBuilder, StoreGroup};
+use dhlrs_node_core::{SearchBuilder, StoreGroup};
 use dhlrs_wire::View;
 use dhlrs_wire::access::{Principal, Right, StorePrefix};
 

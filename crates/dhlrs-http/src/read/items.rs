@@ -4,7 +4,7 @@ use std::io::Write;
 
 use dhlrs_bag::formats::JsonDocumentWriter;
 use dhlrs_json::document::{flat_items, item_members, value_json};
-use dhlrs_node::RowStream;
+use dhlrs_node_core::RowStream;
 use dhlrs_path::Path;
 use dhlrs_wire::ReadRow;
 use tempfile::SpooledTempFile;

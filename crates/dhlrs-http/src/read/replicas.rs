@@ -9,7 +9,7 @@ use axum::response::Response;
 use dhlrs_json::{
     Names, attributed_event_json, history_bound, logged_change_json, moment_or_age, time_text,
 };
-use dhlrs_node::{ChangeLogPages, FoundConflict, Listing, PublicKey};
+use dhlrs_node_core::{ChangeLogPages, FoundConflict, Listing, PublicKey};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Attribution, HistoryFilter};

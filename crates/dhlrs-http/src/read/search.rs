@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use dhlrs_json::document::Document;
 use dhlrs_json::query::summary_members;
-use dhlrs_node::{Hits, SearchBuilder, StoreHandle};
+use dhlrs_node_core::{Hits, SearchBuilder, StoreHandle};
 use dhlrs_wire::View;
 use serde_json::json;
 

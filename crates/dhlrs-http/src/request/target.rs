@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use dhlrs_bag::marks::Shape;
-use dhlrs_node::{IntoSelection, NodeHandle, StoreHandle};
+use dhlrs_node_core::{IntoSelection, NodeHandle, StoreHandle};
 use dhlrs_path::{Dotted, NodeName, Path, Step, StoreAddress, StoreName};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{ReadRow, RefusalKind, Selection, View};

@@ -6,7 +6,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind};
 use dhlrs_files::{FileError, FileErrorKind};
-use dhlrs_node::{Error, ErrorKind};
+use dhlrs_node_core::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::RefusalKind;
 

@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::append_document;
-use dhlrs_node::LocalLookup;
+use dhlrs_node_core::LocalLookup;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::access::Principal;
 use futures_util::future::join_all;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Request, header};
-use dhlrs_node::{LocalLookup, LocalTree};
+use dhlrs_node_core::{LocalLookup, LocalTree};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{Principal, Right};

@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
 use tokio::time::Instant;

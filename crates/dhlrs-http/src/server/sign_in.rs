@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use dhlrs_node::{SignIn, SignedIn};
+use dhlrs_node_access::{SignIn, SignedIn, end_sign_in};
 use dhlrs_path::StoreName;
 use dhlrs_wire::RefusalKind;
 use serde::Deserialize;
@@ -46,26 +46,29 @@ pub(super) async fn execute(api: &Api, request: &Parts, body: Body) -> Result<Re
     }
     let names = asked.stores.iter().map(|text| (text, store_of(user, text)));
     let names = BTreeMap::from_iter(names);
-    let signing_in = api.node.sign_in(SignIn {
-        token,
-        principal: &user.principal,
-        valid: user.time_left(),
-        proof: asked.proof.parse().map_err(Failure::bad_input)?,
-        old_proof: asked
-            .old_proof
-            .as_deref()
-            .map(str::parse)
-            .transpose()
-            .map_err(Failure::bad_input)?,
-        stores: names.values().flatten().cloned().collect(),
-    });
+    let signing_in = dhlrs_node_access::sign_in(
+        &api.node,
+        SignIn {
+            token,
+            principal: &user.principal,
+            valid: user.time_left(),
+            proof: asked.proof.parse().map_err(Failure::bad_input)?,
+            old_proof: asked
+                .old_proof
+                .as_deref()
+                .map(str::parse)
+                .transpose()
+                .map_err(Failure::bad_input)?,
+            stores: names.values().flatten().cloned().collect(),
+        },
+    );
     let SignedIn {
         key,
         welcome,
         refused,
     } = signing_in.await?;
     if !jwt.still_admits(user) {
-        api.node.end_sign_in(Some(key)).await;
+        end_sign_in(&api.node, Some(key)).await;
         let message = "the rights of JWTs have just changed: try again";
         return Err(Failure::refused(RefusalKind::Unavailable, message));
     }

@@ -193,12 +193,12 @@ async fn write(
         _ if parameters.text("rename").is_some() => rename::rename(&writer).await,
         _ if parameters.flag("restore")? => {
             documents
-                .settle("restore", dhlrs_node::StoreHandle::restore_record)
+                .settle("restore", dhlrs_node_core::StoreHandle::restore_record)
                 .await
         }
         _ if parameters.flag("dismiss")? => {
             documents
-                .settle("dismiss", dhlrs_node::StoreHandle::dismiss_records)
+                .settle("dismiss", dhlrs_node_core::StoreHandle::dismiss_records)
                 .await
         }
         _ if parameters.flag("add")? => documents.add().await,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::StoreName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

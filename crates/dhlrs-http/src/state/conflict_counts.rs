@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::StoreAddress;
 use tokio::sync::Mutex;
 use tokio::time::Instant;

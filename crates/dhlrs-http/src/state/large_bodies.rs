@@ -1,6 +1,6 @@
 //! Under a memory limit, large documents take turns: on its way to the store, a document needs many times its size.
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 
 /// A smaller body never waits.

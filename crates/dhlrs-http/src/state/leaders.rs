@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::http::HeaderName;
 use axum::response::Response;
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::StoreAddress;
 use tokio::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Reports the callers of a router to its node, for the status and for `access check`.
 
-use dhlrs_node::PrincipalSource;
+use dhlrs_node_core::PrincipalSource;
 use dhlrs_wire::access::Principal;
 use futures_util::future::BoxFuture;
 

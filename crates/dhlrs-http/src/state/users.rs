@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use axum::http::request::Parts;
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Principal;
 use tokio::task::JoinSet;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use dhlrs_node::{StoreHandle, Watch, WatchEvent};
+use dhlrs_node_core::{StoreHandle, Watch, WatchEvent};
 use dhlrs_wire::Revision;
 use tokio::time::timeout;
 

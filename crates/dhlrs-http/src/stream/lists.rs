@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{ChangeKind, Shown, Value};
-use dhlrs_node::{Error, StoreHandle};
+use dhlrs_node_core::{Error, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::{WatchedChange, WatchedChanges};
 

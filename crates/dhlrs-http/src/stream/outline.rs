@@ -8,7 +8,7 @@ use dhlrs_bag::Attributes;
 use dhlrs_bag::formats::JsonDocumentWriter;
 use dhlrs_bag::marks::{self, Rank, Shape};
 use dhlrs_json::document::value_json;
-use dhlrs_node::RowStream;
+use dhlrs_node_core::RowStream;
 use dhlrs_path::Path;
 use dhlrs_wire::ReadRow;
 use tempfile::SpooledTempFile;

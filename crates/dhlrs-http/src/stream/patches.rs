@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, ChangeKind, Shown, marks};
-use dhlrs_node::StoreHandle;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, Revision, View, WatchedChange, WatchedChanges};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_node::{Error, SearchBuilder, SearchFollower, Watch, WatchEvent};
+use dhlrs_node_core::{Error, SearchBuilder, SearchFollower, Watch, WatchEvent};
 use dhlrs_wire::{RefusalKind, Revision, View};
 use futures_util::{StreamExt, TryFutureExt, stream};
 

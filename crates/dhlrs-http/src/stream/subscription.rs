@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::ChangeKind;
 use dhlrs_bag::formats::text_to_json;
-use dhlrs_node::{Error, Follower, Watch, WatchEvent};
+use dhlrs_node_core::{Error, Follower, Watch, WatchEvent};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
     RefusalKind, Revision, RevisionFrom, Selection, View, WatchedChange, WatchedChanges,

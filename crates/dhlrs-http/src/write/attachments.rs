@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Precondition, Value};
 use dhlrs_blob::{BLOB_BYTES_MAX, BlobHash};
-use dhlrs_node::{AttachBuilder, Error, Fetched, StoreHandle};
+use dhlrs_node_core::{AttachBuilder, Error, Fetched, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
 use dhlrs_wire::{Extra, RefusalKind, Revision, View, WriteOutcome};

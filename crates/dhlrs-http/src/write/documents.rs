@@ -5,7 +5,7 @@ use axum::response::Response;
 use dhlrs_bag::{Edit, Position};
 use dhlrs_json::document::{Action, Document, NewItem, Steps, position_of};
 use dhlrs_json::{amount_from_json, parse_path, parse_save, placed_members, sum_member};
-use dhlrs_node::{StoreHandle, WriteBuilder};
+use dhlrs_node_core::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
 use dhlrs_wire::{EDITS_MAX, Receipt, RefusalKind, WriteOutcome};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_node::DEFAULT_TIMEOUT_MS;
+use dhlrs_node_core::DEFAULT_TIMEOUT_MS;
 use dhlrs_wire::{LockRequest, RefusalKind, WriteOutcome};
 
 use crate::response::failure::Failure;

@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::document::last_label;
 use dhlrs_json::placed_members;
-use dhlrs_node::MoveToStoreBuilder;
+use dhlrs_node_core::MoveToStoreBuilder;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Right;

@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use dhlrs_node::{WorkRequest, WorkerPoll};
+use dhlrs_node_core::{WorkRequest, WorkerPoll};
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{FunctionOptions, Outcome};
 use dhlrs_wire::access::Principal;
@@ -58,7 +58,7 @@ pub(crate) async fn execute(
         };
         let settle = |reply| WorkRequest::Settle(attempt.to_string(), outcome, reply);
         let answer = api.node.ask_for_worker((store, function), settle).await?;
-        let is_accepted = answer.map_err(dhlrs_node::Error::from)?;
+        let is_accepted = answer.map_err(dhlrs_node_core::Error::from)?;
         format!(r#"{{"accepted":{is_accepted}}}"#)
     } else {
         let poll: WorkerPoll = serde_json::from_str(&body).map_err(Failure::bad_input)?;
@@ -76,7 +76,7 @@ pub(crate) async fn execute(
             .transpose()?;
         let fetch = |reply| WorkRequest::Poll(poll, reply);
         let answer = api.node.ask_for_worker((store, function), fetch).await?;
-        let attempts = answer.map_err(dhlrs_node::Error::from)?.into_iter();
+        let attempts = answer.map_err(dhlrs_node_core::Error::from)?.into_iter();
         let attempts =
             attempts.map(|attempt| format!(r#"{{"id":"{}","call":{}}}"#, attempt.id, attempt.call));
         format!(r#"{{"attempts":[{}]}}"#, Vec::from_iter(attempts).join(","))

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
+use dhlrs_node_core::internal::{Published, for_each_store, joined};
+use dhlrs_node_core::{Error, NodeHandle};
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::ReplicaAttributions;
 use dhlrs_wire::{AttributionsWanted, ProblemKind, Reply, Request, WANTED_AUTHORS_MAX};
@@ -16,12 +18,6 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
-
-use crate::admin::store_tasks::for_each_store;
-use crate::api::node_handle::NodeHandle;
-use crate::error::Error;
-use crate::mailbox::shared::Published;
-use crate::supervisor::joined;
 
 const FIRST_RETRY: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 3_600);
@@ -90,8 +86,8 @@ impl Collector {
     }
 
     async fn run(mut self) -> Option<()> {
-        let mut published = self.node.shared.published.get(&self.store)?;
-        let mut neighbours = self.node.shared.neighbours.clone();
+        let mut published = self.node.shared().published.get(&self.store)?;
+        let mut neighbours = self.node.shared().neighbours.clone();
         loop {
             published
                 .wait_for(|now| now.collects_attributions)
@@ -128,7 +124,7 @@ impl Collector {
     /// Queues the authors that are due. `None`: the store no longer has the option.
     async fn survey(&mut self) -> Result<Option<ReplicaAttributions>, Error> {
         let store = self.store.clone();
-        let found = self.node.shared.with_engine(move |engine| {
+        let found = self.node.shared().with_engine(move |engine| {
             let wanted = engine.store(&store)?.wanted_attributions()?;
             Some((wanted, engine.replica_links(&store)))
         });
@@ -227,7 +223,7 @@ impl Collector {
         let Some(link) = self.links.get_mut(&answer.link) else {
             return Ok(());
         };
-        let (shared, store, peer) = (&self.node.shared, self.store.clone(), link.peer.clone());
+        let (shared, store, peer) = (&self.node.shared(), self.store.clone(), link.peer.clone());
         link.has_answered = true;
         link.is_in_flight = false;
         let declines = matches!(answer.reply, Ok(Reply::SignedAttributions(None)));

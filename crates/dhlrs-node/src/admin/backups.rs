@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use dhlrs_engine::Input;
 use dhlrs_identity::PublicKey;
+use dhlrs_node_core::internal::{Cause, first_key};
+use dhlrs_node_core::{Error, NodeHandle};
 use dhlrs_storage::file_names::{FIRST_KEY, IDENTITY, NODE_FILES, NODE_FOLDER};
 use dhlrs_storage::{BACKUP_PIECE_BYTES_MAX, DataDir, OsVfs, StorageError, without_moves};
 use dhlrs_store::LogSource;
@@ -16,12 +18,6 @@ use dhlrs_wire::{BackupPage, BackupPiece, BackupRequest, Refusal, RefusalKind};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-
-use crate::api::node_handle::NodeHandle;
-use crate::config::first_key::first_key;
-use crate::disk::Cause;
-use crate::error::Error;
-use crate::mailbox::command::Command;
 
 /// The maximum number of backups that a node sends at a time.
 const BACKUPS_MAX: usize = 4;
@@ -68,7 +64,7 @@ impl Backups {
     }
 
     fn begin(&mut self, node: &NodeHandle, key: (PublicKey, u64)) -> Result<(), Refusal> {
-        let Some(usage) = &node.shared.disk_usage else {
+        let Some(usage) = &node.shared().disk_usage else {
             let message = format!("{} has no data directory to back up", node.name());
             return Err(Refusal::new(RefusalKind::Unsupported, message));
         };
@@ -92,7 +88,7 @@ async fn send(node: NodeHandle, dir: PathBuf, requests: mpsc::Receiver<(u64, u64
     let (to_caller, pages) = mpsc::channel(1);
     let reading = async {
         let logs = confirmed_logs(&node).await;
-        let own_key = node.shared.key;
+        let own_key = node.shared().key;
         // The thread ends as soon as `pages` is dropped.
         let _ = tokio::task::spawn_blocking(move || {
             let last = logs.and_then(|logs| read(&dir, own_key, &logs, &to_caller));
@@ -134,11 +130,11 @@ async fn confirmed_logs(node: &NodeHandle) -> Result<Vec<Arc<dyn LogSource>>, Re
         ))
     };
     let mut logs = Vec::new();
-    for name in node.shared.acknowledged.keys() {
+    for name in node.shared().acknowledged.keys() {
         let store = node.store(name.as_str()).map_err(unconfirmed)?;
         store.get(UNUSED_PATH).await.map_err(unconfirmed)?;
         let name = name.clone();
-        let log = (node.shared).with_engine(move |engine| engine.store(&name)?.log_files());
+        let log = (node.shared()).with_engine(move |engine| engine.store(&name)?.log_files());
         logs.extend(log.await.map_err(unconfirmed)?);
     }
     Ok(logs)
@@ -221,8 +217,7 @@ impl Paging<'_> {
 async fn answer(node: &NodeHandle, id: u64, page: Result<BackupPage, Refusal>) {
     let result = page.map(AdminReply::Backup);
     let inputs = vec![Input::Administered { id, result }];
-    // Sending fails only when the node stops.
-    let _ = node.shared.commands.send(Command::Inputs(inputs)).await;
+    node.shared().send_inputs(inputs).await;
 }
 
 fn interrupted() -> Refusal {

@@ -7,17 +7,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use dhlrs_node_core::internal::{Cause, Shared, joined, ms};
+use dhlrs_node_core::vfs_for_logs;
 use dhlrs_storage::{DataDir, LogHistory, LogPosition, OsVfs, StorageError, Vfs as _};
 use dhlrs_store::{LogSource, LogStart};
 use dhlrs_wire::{HistoryStart, ProblemKind};
 use tokio::time::sleep;
 
 use crate::admin::history::retention::{Kept, StoreClock, expired_periods};
-use crate::clock::ms;
-use crate::disk::Cause;
-use crate::disk::spool::vfs_for_logs;
-use crate::mailbox::shared::Shared;
-use crate::supervisor::joined;
 
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// The pause after the first round. It doubles up to [`PAUSE_MIN`], because a strong store gets its files after the start.

@@ -8,16 +8,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
+use dhlrs_node_access::Rights;
+use dhlrs_node_core::internal::{StoreDefaults, text_file};
+use dhlrs_node_core::{NodeError, NodeErrorKind, StoreOptions};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::file_names::JOINED;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
-
-use crate::admin::rights::Rights;
-use crate::config::store_kind::StoreKind;
-use crate::config::store_options::{StoreDefaults, StoreOptions};
-use crate::disk::text_file;
-use crate::error::{NodeError, NodeErrorKind};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Joined {
@@ -105,12 +102,8 @@ impl Joined {
         defaults: &StoreDefaults,
     ) -> Result<(), NodeError> {
         connects.push(self.url.to_string());
-        for JoinedStore {
-            name,
-            root,
-            is_writable,
-        } in &self.stores
-        {
+        for store in &self.stores {
+            let name = &store.name;
             let options = match stores
                 .iter()
                 .position(|options| options.has_name(name.as_str()))
@@ -118,21 +111,14 @@ impl Joined {
                 Some(place) => stores.remove(place),
                 None => defaults(StoreOptions::found(name.as_str())),
             };
-            if !matches!(options.kind, StoreKind::Stored | StoreKind::Replicated)
-                || options.root.is_some() && options.root != *root
-            {
+            let Some(options) = options.joined(store) else {
                 let message = format!(
                     "store {name} was joined as a replica from {}, but its options specify another kind or root key",
                     self.url.clone().without_key()
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));
-            }
-            stores.push(StoreOptions {
-                kind: StoreKind::Replicated,
-                root: *root,
-                is_read_only: !is_writable,
-                ..options
-            });
+            };
+            stores.push(options);
         }
         Ok(())
     }

@@ -8,6 +8,8 @@ mod steps;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use dhlrs_node_core::internal::{ADMIN_CALLS_MAX, DataDirectory, admin_answer, new_key};
+use dhlrs_node_core::{Error, ErrorKind, NodeHandle};
 use dhlrs_storage::file_names::{MOVE, MOVE_LOCK};
 use dhlrs_storage::{LockAttempt, OsLock, OsVfs, Vfs};
 use dhlrs_wire::access::AdminReply;
@@ -17,12 +19,6 @@ use steps::Steps;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::warn;
-
-use super::{ADMIN_CALLS_MAX, answer, send};
-use crate::api::node_handle::NodeHandle;
-use crate::api::store_move::new_key;
-use crate::disk::DataDirectory;
-use crate::error::{Error, ErrorKind};
 
 /// How often a move starts if its record keeps changing.
 const ATTEMPTS_MAX: u32 = 16;
@@ -58,7 +54,9 @@ impl MoveQueue {
     pub(super) async fn push(&self, node: &NodeHandle, id: u64, request: RecordMove) {
         if self.0.try_send((id, request)).is_err() {
             let refusal = Refusal::new(RefusalKind::Overloaded, "too many moves are waiting");
-            send(node, vec![answer(id, Err(refusal.into()))]).await;
+            node.shared()
+                .send_inputs(vec![admin_answer(id, Err(refusal.into()))])
+                .await;
         }
     }
 }
@@ -81,7 +79,7 @@ impl Mover {
                 call = self.queue.recv() => {
                     let Some((id, request)) = call else { return };
                     let result = self.serve(&request).await.map(AdminReply::Moved);
-                    send(&self.node, vec![answer(id, result)]).await;
+                    self.node.shared().send_inputs(vec![admin_answer(id, result)]).await;
                 }
                 () = sleep(RESUME_PAUSE), if self.unfinished.is_some() => self.resume().await,
             }
@@ -147,7 +145,7 @@ impl Mover {
 
     /// Takes the lock that backups share. `None`: the node has no data directory on a disk.
     async fn exclude_backups(&self) -> Result<Option<OsLock>, Error> {
-        let Some(usage) = &self.node.shared.disk_usage else {
+        let Some(usage) = &self.node.shared().disk_usage else {
             return Ok(None);
         };
         let path = usage.dir().join(MOVE_LOCK);
@@ -184,7 +182,7 @@ impl Mover {
         if !is_resumed {
             self.save(Some(attempt.clone())).await?;
         }
-        let shared = self.node.shared.clone();
+        let shared = self.node.shared().clone();
         let _moving = shared.moving.write().await;
         let copied = match attempt.copied {
             Some(copied) => copied,

@@ -11,15 +11,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use dhlrs_node_core::{NodeError, NodeErrorKind, NodeHandle, reading_keys};
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_storage::file_names::{BLOBS, FORMAT, OLD, UNCOMPARED};
 use dhlrs_storage::{DataDir, LogPosition, OsVfs, Recovered, Vfs};
 use dhlrs_store::{OldCopy, PastReader, ReturnProgress, Store};
 use dhlrs_wire::ProblemKind;
-
-use crate::api::node_handle::NodeHandle;
-use crate::config::first_key::reading_keys;
-use crate::error::{NodeError, NodeErrorKind};
 
 /// The interval at which the progress of the comparisons is polled.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -77,7 +74,7 @@ impl OldCopies {
                     "{old} could not be compared with the new replica, and the next start tries again: {error}"
                 )),
             };
-            let shared = &self.node.shared;
+            let shared = &self.node.shared();
             shared
                 .report_problem(ProblemKind::JoinIncomplete, old, problem)
                 .await;
@@ -116,7 +113,7 @@ impl OldCopies {
         store: &StoreName,
         act: impl FnOnce(&mut Store) -> T + Send + 'static,
     ) -> Option<T> {
-        let (shared, name) = (&self.node.shared, store.clone());
+        let (shared, name) = (&self.node.shared(), store.clone());
         let acting = shared.with_engine(move |engine| engine.store_mut(&name).map(act));
         acting.await.ok()?
     }

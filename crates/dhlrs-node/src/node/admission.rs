@@ -4,17 +4,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use dhlrs_identity::PublicKey;
+use dhlrs_node_access::{AccessSource, Rights, restore_access_file};
+use dhlrs_node_core::internal::{Principals, first_strong_store};
+use dhlrs_node_core::{Identity, NodeError, NodeErrorKind};
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind};
 
-use crate::admin::access_copy::restore_access_file;
-use crate::admin::access_file::AccessFile;
-use crate::admin::access_source::AccessSource;
-use crate::admin::cluster_rights::MemberRights;
-use crate::admin::rights::Rights;
-use crate::config::identity::Identity;
-use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::principals::Principals;
 use crate::node::builder::NodeBuilder;
 
 pub(super) fn rights(
@@ -47,12 +42,7 @@ pub(super) fn rights(
         unlimited,
         first_admin,
     };
-    let mut stores = builder.stores.iter();
-    let strong = stores.find(|options| options.kind.cluster().is_some());
-    let rights = match strong.and_then(|options| options.name.clone().ok()) {
-        Some(store) => MemberRights::open(source, store, data_dir).map(Rights::Cluster),
-        None => AccessFile::open(source, data_dir).map(Rights::File),
-    };
+    let rights = Rights::open(source, first_strong_store(&builder.stores), data_dir);
     rights.map(Some).map_err(wrong)
 }
 

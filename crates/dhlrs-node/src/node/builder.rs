@@ -9,26 +9,21 @@ use std::time::Duration;
 use dhlrs_bag::Content;
 use dhlrs_engine::Relaying;
 use dhlrs_identity::PublicKey;
+use dhlrs_node_core::internal::{
+    Code, Disks, Function, Patience, Shared, StoreDefaults, VfsDisks, code, ms,
+};
+use dhlrs_node_core::{
+    Error, FunctionCall, FunctionError, Identity, MemoryLimit, NodeError, NodeHandle, StoreOptions,
+    StoreTemplate, vfs_for_logs,
+};
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
 use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::Vfs;
 use dhlrs_transport::Transport;
 
-use crate::api::node_handle::NodeHandle;
-use crate::config::identity::Identity;
-use crate::config::memory::MemoryLimit;
-use crate::config::store_options::{StoreDefaults, StoreOptions};
-use crate::config::template::StoreTemplate;
-use crate::disk::spool::vfs_for_logs;
-use crate::disk::{Disks, VfsDisks};
-use crate::error::{Error, NodeError};
-use crate::mailbox::shared::Shared;
 use crate::node::Node;
 use crate::node::start::start;
-use crate::runtime::driver::Patience;
-use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
-use crate::runtime::resolver_tasks::{Code, code};
 
 /// The configuration of a node. Call [`start`](Self::start) to run it.
 #[must_use = "a builder does nothing until it is started"]
@@ -294,7 +289,7 @@ impl NodeBuilder {
     #[doc(hidden)]
     pub fn patience(mut self, silence: Duration, on_wait: fn()) -> Self {
         self.patience = Some(Patience {
-            silence_ms: crate::clock::ms(silence),
+            silence_ms: ms(silence),
             on_wait,
         });
         self
@@ -421,7 +416,7 @@ impl NodeBuilder {
         let started = Arc::clone(&self.started);
         self.resolver(name, options, move |call| {
             let shared = started.get().and_then(Weak::upgrade);
-            let running = shared.map(|shared| run(call, NodeHandle { shared }));
+            let running = shared.map(|shared| run(call, NodeHandle::new(shared)));
             async move { running.ok_or_else(Error::closed)?.await }
         })
     }

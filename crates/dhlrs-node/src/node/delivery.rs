@@ -2,11 +2,8 @@
 
 use dhlrs_clock::RetryDelay;
 use dhlrs_engine::{Engine, Undelivered};
+use dhlrs_node_core::internal::{Clock, Offers, Shared};
 use tokio::time::{Duration, sleep, timeout};
-
-use crate::api::attachments::offers::Offers;
-use crate::clock::Clock;
-use crate::mailbox::shared::Shared;
 
 /// The longest time for which a shutdown waits for peers.
 const DELIVERY_TIME_MAX: Duration = Duration::from_secs(3);

@@ -7,19 +7,17 @@
 use std::path::Path;
 use std::time::Duration;
 
+use dhlrs_node_core::internal::wall_timestamp;
+use dhlrs_node_core::{Identity, NodeError, NodeErrorKind, NodeHandle};
 use dhlrs_path::NodeName;
 use dhlrs_storage::{DataDir, OsVfs};
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{AdminReply, AdminRequest, Invitation, Welcome};
 
-use crate::admin::access_text::wall_time;
 use crate::admin::joined::Joined;
 use crate::admin::old_copies::on_thread;
 use crate::admin::old_copies::replacement::{self, Replicas};
-use crate::api::node_handle::NodeHandle;
-use crate::config::identity::Identity;
-use crate::error::{NodeError, NodeErrorKind};
 use crate::node::Node;
 use crate::node::builder::NodeBuilder;
 
@@ -129,7 +127,7 @@ pub async fn join_with<E: From<NodeError>>(
                 }
                 return Ok(joined.name);
             }
-            Ok(None) if wall_time() >= invitation.until => {
+            Ok(None) if wall_timestamp() >= invitation.until => {
                 return Err(unusable(format!(
                     "the invitation has expired at {}",
                     invitation.until

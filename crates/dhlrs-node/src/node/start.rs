@@ -1,76 +1,36 @@
 //! Starts a node. If a step fails, the earlier steps are cleaned up.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::path::Path as FilePath;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
-use dhlrs_engine::Input;
-use dhlrs_engine::{AccessList, Config, Engine, REMOTE_RESOLVER, Relaying};
-use dhlrs_identity::{Ed25519Verifier, PublicKey};
+use dhlrs_engine::{AccessList, Config, Engine, Input, REMOTE_RESOLVER, Relaying};
+use dhlrs_identity::Ed25519Verifier;
 use dhlrs_link::KeyTenure;
-use dhlrs_path::NodeName;
+use dhlrs_node_access::{AccessAdmin, Rights};
+use dhlrs_node_core::internal::{
+    BoundNetwork, DataDirectory, Disks, DriverParts, DriverTask, Fetcher, GivenStores, KeptOptions,
+    Offers, RunningStores, SetupMerge, StorePlan, Tasks, follow_system_memory, link_urls,
+    random_bytes, serve_templates, wire_driver,
+};
+use dhlrs_node_core::{Identity, MemoryLimit, NodeError, NodeErrorKind, NodeHandle};
+use dhlrs_node_topics::TopicPlan;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
-use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::file_names::FORMAT;
 use dhlrs_store::ControlKeeper;
-use dhlrs_transport::{Registry, TransportUrl};
-use dhlrs_transport_builtin::{registry, with_keyed};
+use dhlrs_transport_builtin::{parse_url, registry, with_keyed};
 use futures_util::future::BoxFuture;
-use tokio::sync::{mpsc, watch};
 
+use crate::admin::Administration;
 use crate::admin::attributions::collect_attributions;
 use crate::admin::history::Upkeep;
 use crate::admin::joined::Joined;
-use crate::admin::kept_options::KeptOptions;
-use crate::admin::memory::follow_system_memory;
 use crate::admin::moves::Mover;
 use crate::admin::old_copies::{OldCopies, replacement};
-use crate::admin::rights::Rights;
-use crate::admin::store_tasks::serve_templates;
-use crate::admin::stores::RunningStores;
-use crate::admin::{ADMIN_CALLS_MAX, Administration};
-use crate::api::attachments::fetcher::Fetcher;
-use crate::api::attachments::offers::Offers;
-use crate::api::node_handle::NodeHandle;
-use crate::clock::Clock;
-use crate::config::identity::Identity;
-use crate::config::memory::MemoryLimit;
-use crate::config::store_options::StoreOptions;
-use crate::disk::blobs::BlobDisk;
-use crate::disk::usage::DiskUsage;
-use crate::disk::{DISK_INPUTS_MAX, DataDirectory, Disks};
-use crate::entropy::{random_bytes, random_seed};
-use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::{AdminCall, COMMANDS_MAX};
-use crate::mailbox::neighbours::Neighbours;
-use crate::mailbox::principals::Principals;
-use crate::mailbox::shared::{PUBLICATIONS_MAX, Readers, Shared};
-use crate::mailbox::signals::Signals;
-use crate::mailbox::strong_port::{StrongPort, StrongPorts};
-use crate::mailbox::turn_times::TurnTimes;
-use crate::net::airtime::report_airtime;
-use crate::net::dialer::Dialer;
-use crate::net::known_keys::KnownKeys;
-use crate::net::linker::Linker;
-use crate::net::listener::Bound;
-use crate::net::mesh::Membership;
-use crate::net::transports::{check_link_options, radio, urls};
+use crate::node::Node;
 use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
-use crate::node::store_plan::StorePlan;
-use crate::node::topic_tasks::TopicTasks;
-use crate::node::{Node, Running};
-use crate::runtime::driver::{Driver, State};
-use crate::runtime::function_tasks::FunctionTasks;
-use crate::runtime::opening::Opener;
-use crate::runtime::resolver_tasks::ResolverTasks;
-use crate::runtime::watchdog::Watchdog;
-use crate::setup::merging::Merge;
-use crate::supervisor::Tasks;
-use crate::topics::messages::commands;
-use crate::topics::messages::port::Ports;
 
 /// How long a new root-key node that dials peers waits to learn whether a control log already
 /// exists.
@@ -83,7 +43,8 @@ pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, Nod
 }
 
 async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
-    let mut setup = Merge::new(real_dir(&builder).map(FilePath::to_owned), &builder.stores)?;
+    let dir = real_dir(&builder).map(FilePath::to_owned);
+    let mut setup = SetupMerge::new(dir.clone(), &builder.stores)?;
     if let Some(time) = builder.history.or(setup.saved.history()) {
         builder = builder.keep_history(time);
     }
@@ -91,58 +52,53 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let registry = registry(&builder.transports, builder.links_max).map_err(|error| {
         NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
     })?;
-    let connects = urls(&registry, &builder.connects)?;
-    let listens = urls(&registry, &builder.listens)?;
-    check_link_options(&connects, &listens)?;
+    let (connects, listens) = link_urls(&registry, parse_url, &builder.connects, &builder.listens)?;
     let resolvable = resolvable(&builder)?;
-    let is_used_dir = real_dir(&builder).is_some_and(|dir| dir.join(FORMAT).is_file());
+    let is_used_dir = dir.as_deref().is_some_and(|dir| dir.join(FORMAT).is_file());
     let data: Option<Arc<dyn DataDirectory>> = match &builder.data_dir {
         Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?.into()),
         None => None,
     };
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity.secret_bytes()));
-    let mut ports = Ports::new();
+    let mut topics = TopicPlan::new(registry.clone(), parse_url);
     for (name, (url, options)) in take(&mut builder.command_functions) {
-        let function = commands::function(&name, (&url, options), &registry, &mut ports)?;
+        let function = topics.command_function(&name, &url, options)?;
         builder.functions.insert(name, function);
     }
     let mut engine = engine(&builder, &identity)?;
-    let mut access = rights(&builder, identity.key(), real_dir(&builder))?;
+    let access = rights(&builder, identity.key(), dir.as_deref())?;
     if let (Some(joined), Some(rights)) = (&joined, &access) {
         joined.check_admitted(rights);
     }
     let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty() || access.is_some();
-    let network = Network::bind(
+    let network = BoundNetwork::bind(
         &builder.name,
         Arc::new(principals(&builder, identity.key(), &connects)),
         identity.key(),
         registry,
         connects,
-        listens,
+        listens.clone(),
         admits_remote_peers,
     )
     .await?;
-    introduce(&mut engine, &network, data.as_deref());
-    let plan = StorePlan::check(
-        &mut builder,
-        data.as_deref(),
-        &network.registry,
-        &network.listens,
-        &mut setup,
-    )?;
-    let kept = KeptOptions::new(setup.dir.clone(), &plan.stores);
+    network.introduce(&mut engine, data.as_deref());
+    let given = GivenStores {
+        node: &builder.name,
+        stores: take(&mut builder.stores),
+        templates: take(&mut builder.templates),
+        defaults: &builder.store_defaults,
+        history: builder.history,
+        has_root_key: builder.root_key.is_some(),
+    };
+    let mut plan = StorePlan::check(given, data.as_deref(), &listens, &mut setup)?;
+    topics.set_running(plan.topics()?)?;
+    plan.add_saved(&setup)?;
+    topics.pause_others(plan.topics()?)?;
+    let kept = KeptOptions::new(dir.clone(), &plan.stores);
 
-    engine.set_templates(plan.templates.ledger().prefixes.iter().cloned().collect());
     let weak_data = data.as_ref().map(Arc::downgrade);
 
-    let parts = DriverParts {
-        engine,
-        key: identity.key(),
-        data: data.clone(),
-        resolvable,
-        inviter: joined.as_ref().and_then(|joined| joined.url.key()),
-    };
     let mut functions = builder.worker_functions.clone();
     functions.extend(
         builder
@@ -150,39 +106,50 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             .iter()
             .map(|(name, function)| (name.clone(), function.options)),
     );
-    let (mut driver, ends) = wire_driver(&mut builder, parts, &network, &plan)?;
+    let parts = DriverParts {
+        name: builder.name.clone(),
+        key: identity.key(),
+        inviter: joined.as_ref().and_then(|joined| joined.url.key()),
+        keeper: control_keeper(&builder),
+        data: data.clone(),
+        dir: dir.as_deref(),
+        member_dir: builder.member_dir.as_deref(),
+        restored: builder.restored,
+        skips_replay: builder.skips_replay,
+        patience: builder.patience,
+        parse_url,
+        resolvable,
+        resolvers: take(&mut builder.code),
+        functions: take(&mut builder.functions),
+        worker_functions: take(&mut builder.worker_functions),
+    };
+    let (mut driver, ends) = wire_driver(engine, parts, &network, &plan)?;
+    let shared = ends.node.shared().clone();
+    builder.started.get_or_init(|| Arc::downgrade(&shared));
     if let Some(rights) = &access {
         let is_member = matches!(rights, Rights::Cluster(_));
-        ends.shared
-            .awaits_rights
-            .store(is_member, Ordering::Relaxed);
+        shared.awaits_rights.store(is_member, Ordering::Relaxed);
         driver.handle(Input::Access(rights.list()));
     } else if builder.requires_auth {
         driver.handle(Input::Access(AccessList::default()));
     }
     let fetching = plan.fetching_stores();
-    let running = run_driver(driver, plan.stores, &functions).await;
+    let running = DriverTask::start(driver, plan.stores, functions).await;
     let running = running.map_err(|error| setup.explain(error))?;
 
-    let mut outside = Tasks::new(&ends.shared.supervisor);
+    let mut outside = Tasks::new(&shared.supervisor);
     if let Err(error) = setup.save().await {
         tracing::warn!("the set-up is not saved yet: {error}");
         outside.task("saving the set-up", setup.save_later());
     }
     let stores = RunningStores {
-        node: NodeHandle {
-            shared: ends.shared.clone(),
-        },
+        node: ends.node,
         defaults: builder.store_defaults.clone(),
         configured: Arc::new(plan.configured),
         data: weak_data,
-        dir: real_dir(&builder).map(FilePath::to_owned),
+        dir: dir.clone(),
     };
-    if let Some(Rights::Cluster(member)) = &mut access
-        && let Some(upkeep) = member.start(&stores.node)
-    {
-        outside.service("the upkeep of the rights", upkeep.run());
-    }
+    let access = AccessAdmin::start(stores.node.clone(), access, &mut outside);
     let (mut mover, moves) = Mover::new(stores.node.clone(), data);
     outside.service(
         "the administration",
@@ -191,13 +158,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     Box::pin(mover.resume()).await;
     outside.task("the moves between stores", mover.run());
     spawn_history_upkeep(&mut outside, &builder, &stores.node);
-    if let Some(dir) = real_dir(&builder)
-        .filter(|_| joined.is_some())
-        .map(FilePath::to_owned)
-    {
+    if let Some(dir) = dir.as_deref().filter(|_| joined.is_some()) {
         outside.task(
             "the return of old replicas",
-            OldCopies::hand_over(stores.node.clone(), &dir)
+            OldCopies::hand_over(stores.node.clone(), dir)
                 .await?
                 .follow(),
         );
@@ -205,16 +169,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     if builder.memory_limit == Some(MemoryLimit::System) {
         outside.task(
             "the reader of the memory limit",
-            follow_system_memory(ends.shared.clone()),
+            follow_system_memory(shared.clone()),
         );
     }
-    let topic_tasks = TopicTasks {
-        shared: &ends.shared,
-        registry: &network.registry,
-        dir: real_dir(&builder),
-        is_used_dir,
-    };
-    topic_tasks.spawn(&mut outside, plan.topics, ports)?;
+    topics.spawn(&mut outside, &shared, dir.as_deref(), is_used_dir)?;
     outside.service(
         "a collector of attributions",
         collect_attributions(stores.node.clone()),
@@ -238,7 +196,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         &mut outside,
         &ends.linker,
         inviter,
-        real_dir(&builder),
+        dir.as_deref(),
         builder.is_quiet,
     )?;
     if let Some(joined) = joined {
@@ -246,10 +204,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         outside.task("the task of the invitation", joined.follow(stores));
     }
     for listener in listeners {
-        outside.service("a listener", listener.run(ends.linker.commands.clone()));
+        outside.service("a listener", listener);
     }
     Ok(Node::new(
-        ends.shared,
+        shared,
         running,
         outside,
         ends.linker,
@@ -280,241 +238,6 @@ fn follow_invitation(builder: &mut NodeBuilder) -> Result<Option<Joined>, NodeEr
     Ok(joined)
 }
 
-/// The transports of a node whose listeners are bound, and accept no connection yet.
-struct Network {
-    registry: Arc<Registry>,
-    connects: Vec<TransportUrl>,
-    listens: Vec<TransportUrl>,
-    listeners: Vec<Bound>,
-    memberships: Vec<Membership>,
-    principals: Arc<Principals>,
-    admits_remote_peers: bool,
-}
-
-impl Network {
-    async fn bind(
-        name: &NodeName,
-        principals: Arc<Principals>,
-        key: PublicKey,
-        registry: Arc<Registry>,
-        connects: Vec<TransportUrl>,
-        listens: Vec<TransportUrl>,
-        admits_remote_peers: bool,
-    ) -> Result<Self, NodeError> {
-        let mut listeners = Vec::new();
-        let mut memberships = Vec::new();
-        for url in &listens {
-            memberships.extend(Membership::join(&registry, url, name, key));
-            listeners.push(Bound::bind(&registry, url, admits_remote_peers, &principals).await?);
-        }
-        Ok(Self {
-            registry,
-            connects,
-            listens,
-            listeners,
-            memberships,
-            principals,
-            admits_remote_peers,
-        })
-    }
-
-    fn listen_urls(&self) -> impl Iterator<Item = String> {
-        self.listeners.iter().map(|bound| bound.url().to_string())
-    }
-
-    /// Starts the tasks that open links. Returns the listeners, which start last.
-    fn dial(
-        self,
-        outside: &mut Tasks,
-        linker: &Linker,
-        inviter: Option<&TransportUrl>,
-        dir: Option<&FilePath>,
-        is_quiet: bool,
-    ) -> Result<Vec<Bound>, NodeError> {
-        let of_radio = self
-            .connects
-            .iter()
-            .chain(&self.listens)
-            .find(|url| radio(&linker.registry, url).is_some())
-            .cloned();
-        for (place, url) in self.connects.into_iter().enumerate() {
-            let dialer = Dialer {
-                is_inviter: inviter == Some(&url),
-                url,
-                linker: linker.clone(),
-                is_heard: false,
-                remembers_key: true,
-            };
-            outside.service("a dialer", dialer.run(place, is_quiet, random_seed()?));
-        }
-        for membership in self.memberships {
-            let dir = dir.map(FilePath::to_owned);
-            outside.service(
-                "the discovery in a mesh",
-                membership.run(linker.clone(), dir, random_seed()?),
-            );
-        }
-        if let Some(url) = of_radio {
-            outside.task("the report of airtime", report_airtime(linker.clone(), url));
-        }
-        Ok(self.listeners)
-    }
-}
-
-/// Gives the engine the node's URLs and schemes, and the saved names of its neighbours.
-fn introduce(engine: &mut Engine, network: &Network, data: Option<&dyn DataDirectory>) {
-    let schemes: Vec<_> = network.registry.schemes().collect();
-    engine.describe(network.listen_urls(), &schemes);
-    if let Some(rows) = data.map(crate::disk::roster::load) {
-        engine.recall_roster(rows);
-    }
-    engine.recall_names(data.map(crate::disk::names::load).unwrap_or_default());
-}
-
-struct DriverParts {
-    inviter: Option<PublicKey>,
-    engine: Engine,
-    key: PublicKey,
-    data: Option<Arc<dyn DataDirectory>>,
-    resolvable: Resolvable,
-}
-
-/// The ends of the driver's channels that other tasks hold.
-struct DriverEnds {
-    shared: Arc<Shared>,
-    linker: Linker,
-    admin_calls: mpsc::Receiver<AdminCall>,
-    ports: Vec<StrongPort>,
-}
-
-/// Creates the driver, with its channels and threads. Moves the resolvers and functions out of the builder.
-fn wire_driver(
-    builder: &mut NodeBuilder,
-    parts: DriverParts,
-    network: &Network,
-    plan: &StorePlan,
-) -> Result<(Driver, DriverEnds), NodeError> {
-    let known_keys = match real_dir(builder).map(KnownKeys::open).transpose() {
-        Err(_) if network.connects.is_empty() => None,
-        opened => opened?,
-    };
-    let (strong, ports) = StrongPorts::new(plan.strong_stores());
-    let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
-    let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
-    let (neighbours, seen) = watch::channel(Neighbours::new(&network.connects));
-    let (admin_calls, to_admin) = mpsc::channel(ADMIN_CALLS_MAX);
-    let opener = Opener {
-        keeper: control_keeper(builder),
-        resolvable: parts.resolvable,
-        restored: builder.restored,
-        data: parts.data.clone(),
-        inputs: to_driver.downgrade(),
-        skips_replay: builder.skips_replay,
-        readers: Readers::default(),
-        templates: plan.templates.clone(),
-        inviter: parts.inviter,
-    };
-    let supervisor = parts
-        .data
-        .as_ref()
-        .map(|data| data.supervisor().clone())
-        .unwrap_or_default();
-    // From here on, only the log and blob threads hold a sender, so the channel closes when they
-    // have ended.
-    let has_stores = !plan.stores.is_empty() || !plan.templates.given.is_empty();
-    let blobs =
-        BlobDisk::start(parts.data, has_stores, to_driver, &supervisor).map_err(|error| {
-            let what = format!("cannot start the thread for blobs: {error}");
-            NodeError::caused_by(NodeErrorKind::Storage, what, error)
-        })?;
-
-    let neighbours = Arc::new(neighbours);
-    let signals = Arc::new(Signals::default());
-    let calls = Arc::new(AtomicU64::new(0));
-    let (here, is_there) = watch::channel(());
-    let shared = Shared {
-        disk_usage: real_dir(builder)
-            .map(|dir| Arc::new(DiskUsage::of(builder.member_dir.as_deref().unwrap_or(dir)))),
-        turns: Default::default(),
-        updates: Default::default(),
-        notes: Default::default(),
-        runtime: tokio::runtime::Handle::current(),
-        node: builder.name.clone(),
-        any: plan.any.clone(),
-        key: parts.key,
-        awaits_rights: false.into(),
-        rights: strong.rights.subscribe(),
-        listen_urls: network.listen_urls().collect(),
-        principals: network.principals.clone(),
-        commands: to_commands.clone(),
-        signals: signals.clone(),
-        turn_times: Arc::new(TurnTimes::new()),
-        calls: calls.clone(),
-        published: opener.readers.clone(),
-        templates: plan.templates.clone(),
-        publications: tokio::sync::broadcast::Sender::new(PUBLICATIONS_MAX),
-        moving: Default::default(),
-        reloads: watch::Sender::default(),
-        releases: watch::Sender::default(),
-        acknowledged: ports
-            .iter()
-            .map(|port| (port.store.clone(), AtomicU64::new(0)))
-            .collect(),
-        neighbours: seen,
-        driver: is_there,
-        supervisor: supervisor.clone(),
-    };
-    let driver = Driver {
-        engine: parts.engine,
-        clock: Clock::new(),
-        commands,
-        to_commands: to_commands.clone(),
-        from_disks,
-        strong,
-        signals,
-        calls,
-        disks: BTreeMap::new(),
-        blobs,
-        opener,
-        admin_calls,
-
-        opening: BTreeMap::new(),
-        published: BTreeMap::new(),
-        publications: shared.publications.clone(),
-        neighbours: neighbours.clone(),
-        resolvers: ResolverTasks::new(take(&mut builder.code)),
-        functions: FunctionTasks::new(take(&mut builder.functions)),
-        desks: BTreeMap::new(),
-        late_successes: Default::default(),
-        worker_functions: take(&mut builder.worker_functions),
-        state: State::new(),
-        watchdog: Watchdog::start(shared.turn_times.clone()).map_err(|error| {
-            let what = format!("cannot start the thread of the watchdog: {error}");
-            NodeError::caused_by(NodeErrorKind::Storage, what, error)
-        })?,
-        patience: builder.patience,
-        supervisor,
-        _here: here,
-    };
-    let linker = Linker {
-        registry: network.registry.clone(),
-        commands: to_commands,
-        neighbours,
-        admits_remote_peers: network.admits_remote_peers,
-        principals: network.principals.clone(),
-        known_keys: Arc::new(known_keys.unwrap_or_default()),
-    };
-    let shared = Arc::new(shared);
-    builder.started.get_or_init(|| Arc::downgrade(&shared));
-    let ends = DriverEnds {
-        shared,
-        linker,
-        admin_calls: to_admin,
-        ports,
-    };
-    Ok((driver, ends))
-}
-
 /// `None`: the node has no root key.
 fn control_keeper(builder: &NodeBuilder) -> Option<ControlKeeper> {
     builder.root_key.as_ref().map(|key| ControlKeeper {
@@ -528,34 +251,12 @@ fn control_keeper(builder: &NodeBuilder) -> Option<ControlKeeper> {
     })
 }
 
-/// Spawns the driver, and waits until its stores are open.
-async fn run_driver(
-    mut driver: Driver,
-    stores: Vec<StoreOptions>,
-    functions: &BTreeMap<String, FunctionOptions>,
-) -> Result<Running, NodeError> {
-    let opening = match driver.open_first_stores(stores) {
-        Ok(opening) => opening,
-        Err(error) => {
-            driver.abandon().await;
-            return Err(error);
-        }
-    };
-    driver.engine.know_functions(functions);
-    let supervisor = driver.supervisor.clone();
-    let running = Running::new(tokio::spawn(driver.run()), supervisor);
-    for store in opening {
-        store.wait().await?;
-    }
-    Ok(running)
-}
-
 fn spawn_history_upkeep(outside: &mut Tasks, builder: &NodeBuilder, node: &NodeHandle) {
     let Some(dir) = real_dir(builder) else {
         return;
     };
     let upkeep = Upkeep::new(dir.to_owned(), builder.member_dir.clone(), builder.history);
-    outside.task("the upkeep of history", upkeep.run(node.shared.clone()));
+    outside.task("the upkeep of history", upkeep.run(node.shared().clone()));
 }
 
 /// Returns the resolvers that are available to every store.
@@ -614,7 +315,7 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     }
     link.tenure = match builder.other_member_key {
         Some(other) => KeyTenure::Rotating(other),
-        None if identity.is_ephemeral => KeyTenure::Ephemeral,
+        None if identity.is_ephemeral() => KeyTenure::Ephemeral,
         None => KeyTenure::Lasting,
     };
     if builder.allows_any {

@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_wire::ProblemKind;
 use jsonwebtoken::Header;
 use tokio::sync::{Notify, watch};

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::ClaimCondition;
 use dhlrs_wire::access::{Permit, PermitPlace, StorePrefix, StoreSelector};

@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use dhlrs_node::NodeHandle;
+use dhlrs_node_core::NodeHandle;
 use dhlrs_path::StoreName;
 use dhlrs_wire::access::{Principal, PrincipalKind};
 use jsonwebtoken::errors::ErrorKind;

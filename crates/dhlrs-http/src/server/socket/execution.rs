@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Request, StatusCode, header};
 use axum::response::IntoResponse;
 use dhlrs_bag::formats::append_document;
-use dhlrs_node::{LocalLookup, LocalTree};
+use dhlrs_node_core::{LocalLookup, LocalTree};
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Principal;

@@ -2,9 +2,8 @@
 
 use std::time::Instant;
 
+use dhlrs_node_core::internal::ms;
 use dhlrs_storage::{Period, recent_reserve_bytes};
-
-use crate::clock::ms;
 
 /// The time for which the history is kept: 7 days.
 const RECENT_MS: u64 = 7 * 24 * 3_600_000;

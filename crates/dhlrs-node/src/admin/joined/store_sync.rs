@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use dhlrs_node_core::internal::RunningStores;
 use dhlrs_path::NodeName;
 use dhlrs_wire::access::{AdminReply, AdminRequest, Welcome};
 use dhlrs_wire::{AuthorStanding, ProblemKind};
 use tokio::time::{sleep, timeout};
 
 use super::Joined;
-use crate::admin::stores::RunningStores;
 
 /// The interval between queries on one link. These queries discover stores that the inviter opened after granting
 /// access.
@@ -44,7 +44,10 @@ impl Joined {
 
     /// Runs until the node stops.
     pub(crate) async fn follow(mut self, stores: RunningStores) {
-        let (url, mut neighbours) = (self.url.to_string(), stores.node.shared.neighbours.clone());
+        let (url, mut neighbours) = (
+            self.url.to_string(),
+            stores.node.shared().neighbours.clone(),
+        );
         let usual = if self.url.scheme() == "rns" {
             RADIO_PAUSE
         } else {
@@ -83,7 +86,7 @@ impl Joined {
             .map(|why| format!("the stores from {inviter} are incomplete: {why}"));
         stores
             .node
-            .shared
+            .shared()
             .report_problem(ProblemKind::JoinIncomplete, String::new(), message)
             .await;
         outcome.is_ok()
@@ -108,7 +111,7 @@ impl Joined {
         if next.stores != self.stores {
             next.save().await.map_err(|error| error.to_string())?;
             self.stores.clone_from(&next.stores);
-            let applying = stores.node.shared.with_engine(move |engine| {
+            let applying = stores.node.shared().with_engine(move |engine| {
                 for joined in next.stores {
                     if let Some(store) = engine.store_mut(&joined.name) {
                         store.set_read_only(!joined.is_writable);

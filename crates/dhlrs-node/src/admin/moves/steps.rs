@@ -7,7 +7,9 @@ use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Attributes, Content, Edit, GuardedEdit, Label, Precondition};
 use dhlrs_document::{blob_of, check_edit};
 use dhlrs_json::document::last_label;
-use dhlrs_path::{Path, StoreAddress, StoreName};
+use dhlrs_node_core::internal::{DEFAULT_TIMEOUT, fetch_and_copy_blob};
+use dhlrs_node_core::{Error, NodeHandle, StoreHandle, WriteBuilder};
+use dhlrs_path::{Path, StoreName};
 use dhlrs_policy::PolicyBindings;
 use dhlrs_store::Store;
 use dhlrs_wire::access::Right;
@@ -16,11 +18,6 @@ use dhlrs_wire::{
 };
 
 use super::may_pass;
-use crate::api::attachments::copy::fetch_and_copy_blob;
-use crate::api::node_handle::NodeHandle;
-use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
-use crate::api::write::WriteBuilder;
-use crate::error::Error;
 
 pub(super) struct Steps<'a> {
     pub(super) request: &'a RecordMove,
@@ -37,9 +34,9 @@ pub(super) struct Record {
 
 impl<'a> Steps<'a> {
     pub(super) fn new(node: &NodeHandle, request: &'a RecordMove) -> Self {
-        let handle = |store: &StoreName| StoreHandle {
-            principal: request.principal.clone().map(Arc::new),
-            ..node.handle(&StoreAddress::new(node.name().clone(), store.clone()))
+        let handle = |store: &StoreName| match &request.principal {
+            Some(principal) => node.local(store).attributed_to(Arc::new(principal.clone())),
+            None => node.local(store),
         };
         Self {
             request,
@@ -113,7 +110,8 @@ impl<'a> Steps<'a> {
             return Err(self.exists());
         }
         let stores = [self.request.from.clone(), self.request.to.clone()];
-        let defers_syncs = self.from.shared.with_engine(move |engine| {
+        let node = self.from.node();
+        let defers_syncs = node.shared().with_engine(move |engine| {
             let mut stores = stores.iter().filter_map(|name| engine.store(name));
             stores.any(Store::defers_syncs)
         });

@@ -9,6 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
+use dhlrs_node_core::internal::random_bytes;
+use dhlrs_node_core::{Identity, NodeError, NodeErrorKind};
 use dhlrs_path::StoreName;
 use dhlrs_storage::file_names::{FIRST_KEY, IDENTITY, JOINED, STORES};
 use dhlrs_storage::{DataDir, LogOptions, OsVfs};
@@ -18,9 +20,6 @@ use super::{
     sync,
 };
 use crate::admin::joined::Joined;
-use crate::config::identity::Identity;
-use crate::entropy::random_bytes;
-use crate::error::{NodeError, NodeErrorKind};
 
 /// The file with the key that replaces `identity` once the inviter has enrolled the new key.
 const NEXT_IDENTITY: &str = "identity.next";

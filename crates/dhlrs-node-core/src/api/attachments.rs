@@ -1,0 +1,11 @@
+//! Files that are attached to bag nodes.
+
+pub(crate) mod attach;
+#[expect(clippy::missing_errors_doc, reason = "internal to the node")]
+pub(crate) mod copy;
+pub(crate) mod fetch;
+pub(crate) mod fetcher;
+pub(crate) mod missing;
+pub(crate) mod offers;
+pub(crate) mod presence;
+pub(crate) mod prune;

@@ -1,9 +1,0 @@
-//! The settings that a node starts with.
-
-pub(crate) mod first_key;
-pub(crate) mod identity;
-pub(crate) mod memory;
-pub(crate) mod outlets;
-pub(crate) mod store_kind;
-pub(crate) mod store_options;
-pub(crate) mod template;
