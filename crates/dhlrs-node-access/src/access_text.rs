@@ -165,7 +165,7 @@ impl AccessText {
     pub(crate) fn remove(
         &mut self,
         holder: &Holder,
-        places: &[PermitPlace],
+        scopes: &[PermitPlace],
     ) -> Result<BTreeSet<PublicKey>, Refusal> {
         let keys = self.keys(holder);
         self.unadopted.retain(|line| {
@@ -173,26 +173,26 @@ impl AccessText {
                 Holder::Key(key, _) => line.key == *key,
                 Holder::Name(name) => line.name.as_ref() == Some(name),
             };
-            let is_named = |held: &PermitPlace| places.iter().any(|place| place.includes(held));
-            !(is_of_holder && (places.is_empty() || line.permit.places.iter().any(is_named)))
+            let is_named = |held: &PermitPlace| scopes.iter().any(|scope| scope.includes(held));
+            !(is_of_holder && (scopes.is_empty() || line.permit.places.iter().any(is_named)))
         });
         self.change(|line| {
             if !keys.contains(&line.key) {
                 return true;
             }
-            let had_places = line.permit.has_places();
+            let had_scopes = line.permit.has_places();
             line.permit
                 .places
-                .retain(|held| !places.iter().any(|place| place.includes(held)));
+                .retain(|held| !scopes.iter().any(|scope| scope.includes(held)));
             // A line that lost its last scope would apply everywhere.
-            !places.is_empty() && line.permit.has_places() == had_places
+            !scopes.is_empty() && line.permit.has_places() == had_scopes
         });
         for line in self.lines().filter(|line| keys.contains(&line.key)) {
             let held = &line.permit.places;
-            let is_held = |place| held.is_empty() || held.iter().any(|held| held.includes(place));
-            if let Some(place) = places.iter().find(|place| is_held(place)) {
+            let is_held = |scope| held.is_empty() || held.iter().any(|held| held.includes(scope));
+            if let Some(scope) = scopes.iter().find(|scope| is_held(scope)) {
                 let message = format!(
-                    "nothing was removed, because {place} is a part of `{}`: to keep its other parts, edit the access file, and narrow any grant with `dhlrs grant`",
+                    "nothing was removed, because {scope} is a part of `{}`: to keep its other parts, edit the access file, and narrow any grant with `dhlrs grant`",
                     line.permit
                 );
                 return Err(Refusal::new(RefusalKind::Invalid, message));
@@ -206,21 +206,21 @@ impl AccessText {
     pub(crate) fn unnamed_last_scope(
         &self,
         holder: &Holder,
-        places: &[PermitPlace],
+        scopes: &[PermitPlace],
     ) -> Option<&PermitPlace> {
         let keys = self.keys(holder);
         let mut rest = self.clone();
-        if places.is_empty()
-            || rest.remove(holder, places).is_err()
+        if scopes.is_empty()
+            || rest.remove(holder, scopes).is_err()
             || rest.lines().any(|line| keys.contains(&line.key))
         {
             return None;
         }
         let lines = self.lines().filter(|line| keys.contains(&line.key));
         let held = Vec::from_iter(lines.flat_map(|line| &line.permit.places));
-        let is_wider_held = places.iter().any(|place| held.contains(&place));
+        let is_wider_held = scopes.iter().any(|scope| held.contains(&scope));
         held.into_iter()
-            .find(|place| is_wider_held && !places.contains(place))
+            .find(|scope| is_wider_held && !scopes.contains(scope))
     }
 
     /// Adds an invitation, replacing any open invitation of the same name. If a key already uses the name, only the

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// The polling interval. A change is reported once two consecutive polls agree, so after one or two
 /// intervals.
-const LOOK_PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[doc(hidden)]
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub struct FileWatch {
     taken: Vec<Option<FileState>>,
     /// The file states at the last poll.
     seen: Vec<Option<FileState>>,
-    next_look: Instant,
+    next_poll: Instant,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl FileWatch {
             paths,
             taken: seen.clone(),
             seen,
-            next_look: Instant::now(),
+            next_poll: Instant::now(),
         }
     }
 
@@ -120,9 +120,9 @@ impl FileWatch {
         loop {
             let change = tokio::select! {
                 Ok(()) = reloads.changed() => FileChange::Announced,
-                () = sleep_until(self.next_look) => FileChange::Seen,
+                () = sleep_until(self.next_poll) => FileChange::Seen,
             };
-            self.next_look = Instant::now() + LOOK_PAUSE;
+            self.next_poll = Instant::now() + POLL_INTERVAL;
             let before = std::mem::replace(&mut self.seen, states(&self.paths));
             if change == FileChange::Announced || before == self.seen && self.seen != self.taken {
                 self.taken.clone_from(&self.seen);

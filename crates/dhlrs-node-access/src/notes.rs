@@ -24,16 +24,16 @@ pub(crate) async fn of_edit(
                 "check the name; an invited node gets its replica within a minute of `dhlrs store add`",
             );
         }
-        for place in permits.iter().flat_map(|permit| &permit.places) {
+        for scope in permits.iter().flat_map(|permit| &permit.places) {
             let is_claim = |label: &str| label.starts_with('{') && label.ends_with('}');
-            if place
+            if scope
                 .path
                 .steps()
                 .any(|step| step.label().is_some_and(is_claim))
             {
                 note(
                     format!(
-                        "a key has no JWT claims, so {place} is interpreted as a label with braces"
+                        "a key has no JWT claims, so {scope} is interpreted as a label with braces"
                     ),
                     "remove that scope, and name the label itself; claims belong in the --http-jwt file",
                 );

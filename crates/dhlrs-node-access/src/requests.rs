@@ -231,15 +231,22 @@ impl AccessAdmin {
 
     async fn edit(&mut self, caller: PublicKey, edit: AccessEdit) -> Result<AccessChange, Error> {
         let asked = edit.clone();
-        if let AccessEdit::Remove { holder, places } = &edit {
-            self.check_final_removal(holder, places).await?;
+        if let AccessEdit::Remove {
+            holder,
+            places: scopes,
+        } = &edit
+        {
+            self.check_final_removal(holder, scopes).await?;
         }
         let admin = self.name_of(caller)?;
         let editing = self.rights()?.edit(&admin, move |text| match &edit {
             AccessEdit::Add { holder, permits } => {
                 text.add(holder, permits).map(|()| Default::default())
             }
-            AccessEdit::Remove { holder, places } => text.remove(holder, places),
+            AccessEdit::Remove {
+                holder,
+                places: scopes,
+            } => text.remove(holder, scopes),
         });
         let (mut narrowed, has_changed) = editing.await?;
         if let AccessEdit::Remove {
@@ -258,9 +265,9 @@ impl AccessAdmin {
             change.notes =
                 notes::of_edit(&self.node.clone(), self.rights()?, caller, &asked).await?;
         }
-        if let AccessEdit::Remove { places, .. } = &asked {
+        if let AccessEdit::Remove { places: scopes, .. } = &asked {
             for key in narrowed {
-                self.trim_grants(key, places, &mut change).await?;
+                self.trim_grants(key, scopes, &mut change).await?;
             }
         }
         Ok(change)
@@ -270,11 +277,11 @@ impl AccessAdmin {
     async fn check_final_removal(
         &mut self,
         holder: &Holder,
-        places: &[PermitPlace],
+        scopes: &[PermitPlace],
     ) -> Result<(), Error> {
         let node = self.node.clone();
         let text = self.rights()?.text();
-        let Some(scope) = text.unnamed_last_scope(holder, places) else {
+        let Some(scope) = text.unnamed_last_scope(holder, scopes) else {
             return Ok(());
         };
         for key in text.keys(holder) {
@@ -293,19 +300,19 @@ impl AccessAdmin {
     async fn trim_grants(
         &mut self,
         key: PublicKey,
-        places: &[PermitPlace],
+        scopes: &[PermitPlace],
         change: &mut AccessChange,
     ) -> Result<(), Error> {
         let lines = self.lines_of(key)?;
         if lines.is_empty() && self.rights()?.source().unlimited.contains(&key) {
             return Ok(());
         }
-        let is_everywhere = places.is_empty() || lines.is_empty() && change.has_changed;
+        let is_everywhere = scopes.is_empty() || lines.is_empty() && change.has_changed;
         let is_meant = |store: &StoreName| {
             is_everywhere
-                || places
+                || scopes
                     .iter()
-                    .any(|place| place.store.matches(store.as_str()))
+                    .any(|scope| scope.store.matches(store.as_str()))
         };
         self.grants()
             .trim_grants(key, &lines, is_meant, change)

@@ -1,6 +1,6 @@
 //! Changes the stores and the limits of a running node.
 
-pub(crate) mod kept_options;
 pub(crate) mod memory;
+pub(crate) mod replica_options;
 pub(crate) mod store_tasks;
 pub(crate) mod stores;

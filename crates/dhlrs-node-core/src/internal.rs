@@ -1,7 +1,7 @@
 //! The items that only `dhlrs-node`, `dhlrs-node-access` and `dhlrs-node-topics` use.
 
-pub use crate::admin::kept_options::{Kept, KeptOptions};
 pub use crate::admin::memory::follow_system_memory;
+pub use crate::admin::replica_options::{ReplicaOptions, SavedReplicaOptions};
 pub use crate::admin::store_tasks::{for_each_store, serve_templates};
 pub use crate::admin::stores::RunningStores;
 pub use crate::api::attachments::copy::fetch_and_copy_blob;

@@ -37,7 +37,7 @@ const TRIM_MS: u64 = 60_000;
 /// The timeout of a write, in ms. The store persists or refuses a write long before this timeout expires.
 pub(crate) const WRITE_MS_MAX: u64 = 3_600_000;
 /// The maximum number of refused commands that are logged.
-const TOLD_MAX: u64 = 32;
+const LOGGED_REFUSALS_MAX: u64 = 32;
 /// The maximum size of the reason in a dead letter.
 const REFUSED_BYTES_MAX: usize = 1_024;
 /// The maximum size of the key in a dead letter. In a NATS subject one byte can be escaped as four, and a line over
@@ -159,7 +159,7 @@ impl<'a> Session<'a> {
                 return end;
             }
             let count = batch.len() as u64;
-            if let Err(end) = self.carry_out(batch, progress).await {
+            if let Err(end) = self.execute(batch, progress).await {
                 return end;
             }
             progress.records += count;
@@ -249,7 +249,7 @@ impl<'a> Session<'a> {
     }
 
     /// Executes commands in order. They are sent together, so that they share a sync.
-    async fn carry_out(&mut self, batch: Vec<Taken>, progress: &mut Progress) -> Result<(), End> {
+    async fn execute(&mut self, batch: Vec<Taken>, progress: &mut Progress) -> Result<(), End> {
         let mut rest = batch.as_slice();
         while let Some(first) = rest.first() {
             let written = match &first.command {
@@ -344,7 +344,7 @@ impl<'a> Session<'a> {
         let (store, topic, at) = (&self.task.store, &self.task.url, &taken.position);
         // Limit the logging: refusals also go to the dead-letter topic, and are counted in the
         // status.
-        if refused_before < TOLD_MAX {
+        if refused_before < LOGGED_REFUSALS_MAX {
             warn!(%store, %topic, %at, "a command was refused: {why}");
         }
         let write = self.transaction(Vec::new(), &taken.position);

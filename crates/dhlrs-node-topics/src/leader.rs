@@ -10,7 +10,7 @@ use tokio::time::{Duration, sleep};
 use crate::task::{End, Progress, TopicTask};
 
 /// The interval for polling this member's role.
-const LOOK_TIME: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const STANDING_BY: &str = "standing by for the leader";
 
 impl TopicTask {
@@ -62,7 +62,7 @@ pub(crate) async fn watch_lead(
 }
 
 async fn poll_lead(shared: &Shared, store: &StoreName) -> Result<Option<u64>, End> {
-    sleep(LOOK_TIME).await;
+    sleep(POLL_INTERVAL).await;
     let store = store.clone();
     let lead = shared.with_engine(move |engine| engine.store(&store)?.lead());
     lead.await.map_err(|_| End::Node)

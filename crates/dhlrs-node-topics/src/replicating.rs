@@ -44,7 +44,7 @@ pub(crate) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
             break end;
         }
     };
-    let Some((link, _)) = session.copy else {
+    let Some((link, _)) = session.replica else {
         return end;
     };
     let closed = (task.shared).with_engine(move |engine| engine.close_topic(link));
@@ -63,7 +63,7 @@ struct Session<'a> {
     store: String,
     clock: Clock,
     /// The link to the replica and the receiver of its messages. `None`: the topic has not been read yet.
-    copy: Option<(FeedLinkId, mpsc::Receiver<ToTopic>)>,
+    replica: Option<(FeedLinkId, mpsc::Receiver<ToTopic>)>,
     /// Whether the topic contains a record of this store.
     has_own: bool,
     /// The positions of the oldest record that the topic must keep, and of the last record that was read.
@@ -104,7 +104,7 @@ impl<'a> Session<'a> {
             meeting: Meeting::new(replica, task.shared.key, task.seed),
             store,
             clock,
-            copy: None,
+            replica: None,
             has_own: false,
             known: None,
             check_at: Instant::now() + CHECK_EVERY,
@@ -114,9 +114,9 @@ impl<'a> Session<'a> {
     /// Waits for the next input, and handles it.
     async fn step(&mut self, progress: &mut Progress) -> Result<(), End> {
         let wake_ms = self.meeting.wake_at_ms().unwrap_or(u64::MAX);
-        let copy = &mut self.copy;
-        let from_copy = async {
-            match copy {
+        let replica = &mut self.replica;
+        let from_replica = async {
+            match replica {
                 Some((_, messages)) => messages.recv().await,
                 None => pending().await,
             }
@@ -128,14 +128,14 @@ impl<'a> Session<'a> {
                     self.meeting.handle(self.clock.now(), input, &mut outputs);
                 }
             }
-            message = from_copy => {
+            message = from_replica => {
                 let mut next = Some(message.ok_or(End::Node)?);
                 // Waiting messages are handled together.
                 while let Some(message) = next {
                     let input = MeetingInput::Copy(message);
                     self.meeting.handle(self.clock.now(), input, &mut outputs);
-                    let copy = self.copy.as_mut();
-                    next = copy.and_then(|(_, messages)| messages.try_recv().ok());
+                    let replica = self.replica.as_mut();
+                    next = replica.and_then(|(_, messages)| messages.try_recv().ok());
                 }
             }
             () = sleep_until(self.check_at) => self.check().await?,
@@ -143,7 +143,7 @@ impl<'a> Session<'a> {
                 self.meeting.handle(self.clock.now(), MeetingInput::Tick, &mut outputs);
             }
         }
-        self.carry_out(outputs.into(), progress).await?;
+        self.execute(outputs.into(), progress).await?;
         // The lag is unknown until the replica has reported which events it has.
         if let Some(lag) = self.meeting.lag() {
             // Report a new backlog promptly, because an operator who sees no backlog may stop the node.
@@ -211,11 +211,7 @@ impl<'a> Session<'a> {
         Ok(read.map(|record| MeetingInput::Read(position, record)))
     }
 
-    async fn carry_out(
-        &mut self,
-        mut outputs: Outputs,
-        progress: &mut Progress,
-    ) -> Result<(), End> {
+    async fn execute(&mut self, mut outputs: Outputs, progress: &mut Progress) -> Result<(), End> {
         let (mut records, mut messages) = (Vec::new(), Vec::new());
         while let Some(output) = outputs.pop_front() {
             if let MeetingOutput::Append(body) = output {
@@ -243,7 +239,7 @@ impl<'a> Session<'a> {
                     Some(MeetingInput::Checkpoint(is_there.await?))
                 }
                 other => {
-                    self.carry_out_one(other, progress).await?;
+                    self.execute_one(other, progress).await?;
                     None
                 }
             };
@@ -254,7 +250,7 @@ impl<'a> Session<'a> {
             }
         }
         self.append(records, progress).await?;
-        let Some((link, _)) = self.copy.as_ref().filter(|_| !messages.is_empty()) else {
+        let Some((link, _)) = self.replica.as_ref().filter(|_| !messages.is_empty()) else {
             return Ok(());
         };
         let link = *link;
@@ -262,14 +258,14 @@ impl<'a> Session<'a> {
         said.await.map_err(|_| End::Node)
     }
 
-    async fn carry_out_one(
+    async fn execute_one(
         &mut self,
         output: MeetingOutput<Position>,
         progress: &mut Progress,
     ) -> Result<(), End> {
         match output {
             MeetingOutput::Open => {
-                self.copy = Some(self.open().await?);
+                self.replica = Some(self.open().await?);
                 self.task
                     .report(
                         progress,
@@ -307,10 +303,10 @@ impl<'a> Session<'a> {
 
     /// Makes the topic a neighbour of the replica.
     async fn open(&mut self) -> Result<(FeedLinkId, mpsc::Receiver<ToTopic>), End> {
-        let (to_topic, from_copy) = mpsc::channel(MESSAGES_MAX);
+        let (to_topic, from_replica) = mpsc::channel(MESSAGES_MAX);
         let (store, node) = (self.task.store.clone(), name_of(self.task)?);
         let link = self.task.shared.link_topic(store, node, to_topic).await;
-        Ok((link.ok_or(End::Node)?, from_copy))
+        Ok((link.ok_or(End::Node)?, from_replica))
     }
 
     /// Whether this process is responsible for trimming the topic.

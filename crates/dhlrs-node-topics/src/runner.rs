@@ -29,7 +29,7 @@ impl TopicTask {
     pub(crate) async fn work(&self) -> Result<(), End> {
         let mut backoff = Backoff::new(self.seed);
         let mut progress = Progress::default();
-        let mut told = None;
+        let mut logged_failure = None;
         loop {
             let before = progress.records;
             let end = match self.used_for {
@@ -44,7 +44,7 @@ impl TopicTask {
             };
             if progress.records > before {
                 backoff.reset();
-                if told.take().is_some() {
+                if logged_failure.take().is_some() {
                     info!(store = %self.store, topic = %self.url, "the topic works again");
                 }
             }
@@ -79,9 +79,9 @@ impl TopicTask {
                 }
             };
             // Avoid flooding the log with repeated failures.
-            if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
+            if let Some(why) = why.filter(|why| logged_failure.as_ref() != Some(why)) {
                 warn!(store = %self.store, topic = %self.url, error = %why, "cannot use the topic, trying again");
-                told = Some(why);
+                logged_failure = Some(why);
             }
             sleep(backoff.after(kind)).await;
         }

@@ -13,7 +13,7 @@ use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::warn;
 
 /// How often the status of a busy topic is reported, in ms.
-pub(crate) const TOLD_MS: u64 = 1_000;
+pub(crate) const REPORT_INTERVAL_MS: u64 = 1_000;
 
 /// How often a session checks that its view of the topic is still valid. An administrator may have emptied or recreated the
 /// topic.
@@ -84,7 +84,7 @@ pub(crate) struct Progress {
     pub(crate) position: String,
     pub(crate) counts: MessageCounts,
     /// When the status was last reported.
-    pub(crate) told_at: Option<Instant>,
+    pub(crate) reported_at: Option<Instant>,
     /// Whether the status reports a failure, and the topic has not worked since.
     pub(crate) is_waiting: bool,
 }
@@ -151,7 +151,7 @@ impl TopicTask {
             return Ok(());
         }
         progress.is_waiting = phase == PartPhase::Waiting;
-        progress.told_at = Some(Instant::now());
+        progress.reported_at = Some(Instant::now());
         let used_for = match self.used_for {
             TopicUse::Changes(_) | TopicUse::State => "publish",
             TopicUse::Commands | TopicUse::Messages => "consume",
@@ -175,9 +175,9 @@ impl TopicTask {
             TopicUse::Changes(publication) => Some(publication),
             _ => None,
         };
-        let told = (self.shared)
+        let reporting = (self.shared)
             .with_engine(move |engine| engine.report_topic(number, status, publication));
-        told.await.map_err(|_| End::Node)
+        reporting.await.map_err(|_| End::Node)
     }
 
     /// Reports the status of a working topic periodically, and when it becomes idle.
@@ -186,8 +186,9 @@ impl TopicTask {
         progress: &mut Progress,
         is_idle: bool,
     ) -> Result<(), End> {
-        let told_at = progress.told_at.filter(|_| !is_idle);
-        let is_due = told_at.is_none_or(|at| at.elapsed() >= Duration::from_millis(TOLD_MS));
+        let reported_at = progress.reported_at.filter(|_| !is_idle);
+        let is_due =
+            reported_at.is_none_or(|at| at.elapsed() >= Duration::from_millis(REPORT_INTERVAL_MS));
         match is_due {
             true => self.report(progress, PartPhase::Running, "running").await,
             false => Ok(()),

@@ -5,12 +5,12 @@ mod backups;
 pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod moves;
-pub(crate) mod old_copies;
+pub(crate) mod old_replicas;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_node_access::AccessAdmin;
 use dhlrs_node_core::internal::{
-    AdminCall, Fetcher, Kept, KeptOptions, RunningStores, Tasks, admin_answer,
+    AdminCall, Fetcher, ReplicaOptions, RunningStores, SavedReplicaOptions, Tasks, admin_answer,
 };
 use dhlrs_node_core::{Error, StoreOptions};
 use dhlrs_path::StoreName;
@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 pub(crate) struct Administration {
     stores: RunningStores,
     access: AccessAdmin,
-    kept: KeptOptions,
+    replica_options: SavedReplicaOptions,
     /// A task for each store that an admin has asked to fetch all attachments.
     fetchers: Tasks,
     backups: backups::Backups,
@@ -33,14 +33,14 @@ impl Administration {
     pub(crate) fn new(
         stores: RunningStores,
         access: AccessAdmin,
-        kept: KeptOptions,
+        replica_options: SavedReplicaOptions,
         moves: moves::MoveQueue,
     ) -> Self {
         Self {
             fetchers: Tasks::new(&stores.node.shared().supervisor),
             stores,
             access,
-            kept,
+            replica_options,
             backups: backups::Backups::default(),
             moves,
         }
@@ -70,7 +70,7 @@ impl Administration {
                 fetches_attachments,
                 retains_all,
             } => {
-                let asked = Kept {
+                let asked = ReplicaOptions {
                     fetches_attachments,
                     retains_all,
                 };
@@ -86,7 +86,7 @@ impl Administration {
             },
             AdminRequest::RemoveStore { name } => {
                 let has_changed = self.stores.remove(&name).await?;
-                self.kept.forget(&name);
+                self.replica_options.forget(&name);
                 AdminReply::Edited(AccessChange {
                     has_changed,
                     ..AccessChange::default()
@@ -102,7 +102,7 @@ impl Administration {
         &mut self,
         name: StoreName,
         root: Option<PublicKey>,
-        asked: Kept,
+        asked: ReplicaOptions,
     ) -> Result<bool, Error> {
         let mut options = StoreOptions::replicated(name.as_str());
         if let Some(root) = root {
@@ -112,7 +112,7 @@ impl Administration {
             options = options.retain_all();
         }
         let is_new = self.stores.add_with(&name, options).await?;
-        let before = self.kept.get(&name);
+        let before = self.replica_options.get(&name);
         if !is_new && asked.retains_all && !before.retains_all {
             let message = format!(
                 "the store {name} is open without retain=all: restart the node with that option in \
@@ -120,11 +120,15 @@ impl Administration {
             );
             return Err(Refusal::new(RefusalKind::Exists, message).into());
         }
-        self.kept.add(&name, asked).await.map_err(|error| {
-            let message =
-                format!("the store {name} is open, but its options could not be saved: {error}");
-            Refusal::new(RefusalKind::Unavailable, message)
-        })?;
+        self.replica_options
+            .add(&name, asked)
+            .await
+            .map_err(|error| {
+                let message = format!(
+                    "the store {name} is open, but its options could not be saved: {error}"
+                );
+                Refusal::new(RefusalKind::Unavailable, message)
+            })?;
         if asked.fetches_attachments && !before.fetches_attachments {
             self.fetchers.task(
                 "a fetcher of attachments",
@@ -135,10 +139,14 @@ impl Administration {
     }
 
     async fn share_principals(&mut self, name: StoreName) -> Result<(), Error> {
-        self.kept.share_principals(&name).await.map_err(|error| {
-            let message = format!("the options of the store {name} could not be saved: {error}");
-            Refusal::new(RefusalKind::Unavailable, message)
-        })?;
+        self.replica_options
+            .share_principals(&name)
+            .await
+            .map_err(|error| {
+                let message =
+                    format!("the options of the store {name} could not be saved: {error}");
+                Refusal::new(RefusalKind::Unavailable, message)
+            })?;
         self.stores.share_principals(name).await
     }
 }

@@ -279,7 +279,7 @@ impl NodeHandle {
         let local = permits.into_iter().filter(|permit| !permit.reaches_nodes);
         let stores = local
             .flat_map(|permit| &permit.places)
-            .filter_map(|place| place.store.name());
+            .filter_map(|scope| scope.store.name());
         stores.filter(|store| !self.may_have_store(store)).collect()
     }
 

@@ -68,11 +68,11 @@ impl NodeHandle {
             .permits()
             .iter()
             .filter(|permit| permit.right >= Right::Read);
-        let mut places = permits.flat_map(|permit| &permit.places);
+        let mut scopes = permits.flat_map(|permit| &permit.places);
         self.shared.templates.of(store).is_some()
             && !self.is_ready(store)
             && (is_write && caller.scope(Right::Write, true).enters(store.as_str())
-                || places.any(|place| place.store.name() == Some(store)))
+                || scopes.any(|scope| scope.store.name() == Some(store)))
     }
 
     /// Waits until a store exists with its policies. A template may create it now. Returns whether it is replicated.

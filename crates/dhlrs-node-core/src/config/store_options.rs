@@ -217,11 +217,11 @@ impl StoreOptions {
     /// copy is complete, the mirror refuses reads as `Unavailable`, and its [`snapshot`](crate::StoreHandle::snapshot)
     /// is empty.
     #[must_use]
-    pub fn mirror(name: &str, original: &str) -> Self {
+    pub fn mirror(name: &str, source: &str) -> Self {
         Self::of(name, StoreKind::Stored).change(|options| {
-            let what = format!("invalid mirror source address {original:?}");
+            let what = format!("invalid mirror source address {source:?}");
             options.kind =
-                StoreKind::Mirror(Mirroring::of(&original.parse().map_err(mistake(what))?));
+                StoreKind::Mirror(Mirroring::of(&source.parse().map_err(mistake(what))?));
             Ok(())
         })
     }

@@ -32,9 +32,9 @@ impl Berth {
 
     /// Keeps the log if it is idle, and hands it to a thread otherwise.
     pub(super) fn park(&self, log: Box<dyn Parked>) {
-        let mut place = self.log();
+        let mut slot = self.log();
         if log.is_idle() {
-            *place = Some(log);
+            *slot = Some(log);
         } else {
             self.pool.run(|| log.work());
         }

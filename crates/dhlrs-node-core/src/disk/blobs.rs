@@ -36,7 +36,7 @@ const IDLE_TIME: std::time::Duration = std::time::Duration::from_secs(60);
 pub(crate) struct BlobDisk {
     jobs: mpsc::Sender<BlobJob>,
     ended: oneshot::Receiver<()>,
-    places: watch::Sender<BTreeMap<StoreName, BlobPlace>>,
+    by_store: watch::Sender<BTreeMap<StoreName, BlobSettings>>,
 }
 
 #[derive(Debug)]
@@ -60,12 +60,12 @@ pub(crate) enum BlobJob {
 
 /// The location and the size limits of a store's blobs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BlobPlace {
+pub(crate) struct BlobSettings {
     pub(crate) is_durable: bool,
     pub(crate) limits: BlobLimits,
 }
 
-impl BlobPlace {
+impl BlobSettings {
     /// A limit of `None` selects the default.
     pub(crate) fn new(is_durable: bool, one: Option<u64>, all: Option<u64>) -> Self {
         let usual = BlobLimits::default();
@@ -150,18 +150,18 @@ impl BlobDisk {
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
-        let places = watch::Sender::default();
+        let by_store = watch::Sender::default();
         // Start no thread for a client: it has no stores, and may live for only a millisecond.
         if data.is_none() && !has_stores {
             return Ok(Self {
                 jobs,
                 ended,
-                places,
+                by_store,
             });
         }
         let mut worker = Worker {
             data,
-            places: places.subscribe(),
+            by_store: by_store.subscribe(),
             open: BTreeMap::new(),
             started: Instant::now(),
         };
@@ -191,13 +191,13 @@ impl BlobDisk {
         Ok(Self {
             jobs,
             ended,
-            places,
+            by_store,
         })
     }
 
-    pub(crate) fn add(&self, store: StoreName, place: BlobPlace) {
-        self.places
-            .send_modify(|places| _ = places.insert(store, place));
+    pub(crate) fn add(&self, store: StoreName, settings: BlobSettings) {
+        self.by_store
+            .send_modify(|by_store| _ = by_store.insert(store, settings));
     }
 
     /// Returns a future that ends when the earlier jobs of a store are done, and its files are closed.
@@ -227,7 +227,7 @@ impl BlobDisk {
 
 struct Worker {
     data: Option<Arc<dyn DataDirectory>>,
-    places: watch::Receiver<BTreeMap<StoreName, BlobPlace>>,
+    by_store: watch::Receiver<BTreeMap<StoreName, BlobSettings>>,
     open: BTreeMap<StoreName, OpenBlobs>,
     started: Instant,
 }
@@ -310,9 +310,9 @@ impl Worker {
             Entry::Vacant(entry) => entry,
         };
         // The engine only asks for stores that exist.
-        let usual = || BlobPlace::new(false, None, None);
-        let BlobPlace { is_durable, limits } = self
-            .places
+        let usual = || BlobSettings::new(false, None, None);
+        let BlobSettings { is_durable, limits } = self
+            .by_store
             .borrow()
             .get(name)
             .copied()

@@ -113,7 +113,7 @@ impl Outbox {
 
 /// Transfers frames until either side closes the channel, or until the outbox is dropped and its remaining frames are sent or
 /// time out.
-pub(crate) async fn carry(
+pub(crate) async fn run_connection(
     channel: Arc<dyn Channel>,
     link: LinkId,
     outgoing: Outgoing,
@@ -313,23 +313,23 @@ mod tests {
             takes_frames,
             is_dropped: is_dropped.clone(),
         };
-        let (commands, mut told) = mpsc::channel(8);
+        let (commands, mut received) = mpsc::channel(8);
         let channel: Arc<dyn Channel> = Arc::new(channel);
         let (outbox, outgoing) = outbox(&channel);
         let link = LinkId::new(1);
         let inbound = Arc::new(Semaphore::new(1));
-        let carried = tokio::spawn(carry(channel, link, outgoing, commands, inbound));
+        let transfer = tokio::spawn(run_connection(channel, link, outgoing, commands, inbound));
         assert!(outbox.takes(Bytes::from_static(b"never read")));
         // The connection waits for as long as the link keeps it open.
         sleep(Duration::from_secs(600)).await;
-        assert!(!carried.is_finished());
+        assert!(!transfer.is_finished());
         drop(outbox);
         let wished = Instant::now();
-        assert!(carried.await.is_ok());
+        assert!(transfer.await.is_ok());
         assert_eq!(wished.elapsed().as_millis(), u128::from(DRAIN_MS_MAX));
         assert!(is_dropped.load(Ordering::SeqCst));
         let mut last = None;
-        while let Some(command) = told.recv().await {
+        while let Some(command) = received.recv().await {
             last = Some(command);
         }
         assert!(matches!(last, Some(Command::Gone { fault: None, .. })));

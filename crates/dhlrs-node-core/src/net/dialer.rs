@@ -49,8 +49,8 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
-    /// Runs until the node stops. `place` is the index of the URL in the builder's list.
-    pub(crate) async fn run(self, place: usize, is_quiet: bool, seed: u64) {
+    /// Runs until the node stops. `index` is the index of the URL in the builder's list.
+    pub(crate) async fn run(self, index: usize, is_quiet: bool, seed: u64) {
         let radio = radio(&self.linker.registry, &self.url);
         let mut pauses = Pauses::new(radio.is_some(), seed);
         let mut last = None;
@@ -112,7 +112,7 @@ impl Dialer {
             let is_refused = !error.kind().is_transient();
             self.linker
                 .neighbours
-                .send_modify(|state| state.dial_ended(place, Some(error)));
+                .send_modify(|state| state.dial_ended(index, Some(error)));
             let Some(radio) = radio else {
                 sleep(pause).await;
                 continue;

@@ -134,8 +134,8 @@ pub(super) fn check_exact_forwards(stores: &[StoreOptions]) -> Result<(), NodeEr
             .flat_map(StoreOptions::forward_modes)
             .enumerate()
     };
-    for (place, (exact, _)) in forwards().filter(|(_, (_, mode))| **mode == ForwardMode::Exact) {
-        for (_, (other, _)) in forwards().filter(|(other, _)| *other != place) {
+    for (index, (exact, _)) in forwards().filter(|(_, (_, mode))| **mode == ForwardMode::Exact) {
+        for (_, (other, _)) in forwards().filter(|(other, _)| *other != index) {
             let (exact, other) = (&exact.to, &other.to);
             let is_nested =
                 exact.path().starts_with(other.path()) || other.path().starts_with(exact.path());

@@ -23,11 +23,11 @@ pub(super) fn spread_forwards(stores: &mut [StoreOptions]) {
             {
                 continue;
             }
-            let place = shard.forwards.len() - shard.outlets.paused;
+            let position = shard.forwards.len() - shard.outlets.paused;
             let (from, to) = (&first.outlets, &mut shard.outlets);
-            shard.forwards.insert(place, forward.clone());
-            to.modes.insert(place, from.modes[index]);
-            to.records.insert(place, from.records[index].clone());
+            shard.forwards.insert(position, forward.clone());
+            to.modes.insert(position, from.modes[index]);
+            to.records.insert(position, from.records[index].clone());
             if from.starting_now.contains(forward) {
                 to.starting_now.push(forward.clone());
             }

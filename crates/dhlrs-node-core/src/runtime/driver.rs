@@ -29,7 +29,9 @@ use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
 use crate::mailbox::strong_port::StrongPorts;
 use crate::mailbox::work::DeskName;
-use crate::net::connection::{DRAIN_MS_MAX, HEARTBEAT, INBOUND_BYTES_MAX, Outbox, carry, outbox};
+use crate::net::connection::{
+    DRAIN_MS_MAX, HEARTBEAT, INBOUND_BYTES_MAX, Outbox, outbox, run_connection,
+};
 use crate::runtime::desk::Desk;
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
@@ -44,11 +46,11 @@ use crate::supervisor::{Supervisor, joined};
 /// of event streams.
 pub const CALLS_MAX: usize = 65_536;
 /// How often the node checks that the files of logs still exist, in ms. Each write checks too.
-const LOOK_MS: u64 = 1_000;
+const CHECK_INTERVAL_MS: u64 = 1_000;
 /// The time in ms after which a stop begins no further checkpoint.
 const STOP_CHECKPOINTS_MS_MAX: u64 = 30_000;
 /// The number of logs in one such check. Further logs take turns.
-const LOOKED_LOGS_MAX: usize = 32;
+const CHECKED_LOGS_MAX: usize = 32;
 /// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
 /// to keep the peer busy.
 const BATCH_MAX: usize = 31;
@@ -182,9 +184,9 @@ impl NodeDriver {
 
     /// Returns the answer to the command to shut down.
     async fn serve(&mut self) -> oneshot::Sender<()> {
-        let mut look = interval(Duration::from_millis(LOOK_MS));
+        let mut look = interval(Duration::from_millis(CHECK_INTERVAL_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut leases = interval(Duration::from_millis(LOOK_MS));
+        let mut leases = interval(Duration::from_millis(CHECK_INTERVAL_MS));
         leases.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut sweep = interval(Duration::from_millis(SWEEP_MS));
         sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -252,8 +254,8 @@ impl NodeDriver {
         if *checked >= self.disks.len() {
             *checked = 0;
         }
-        Disk::check_files(self.disks.values().skip(*checked).take(LOOKED_LOGS_MAX));
-        *checked += LOOKED_LOGS_MAX;
+        Disk::check_files(self.disks.values().skip(*checked).take(CHECKED_LOGS_MAX));
+        *checked += CHECKED_LOGS_MAX;
     }
 
     /// Handles queued commands, stopping at the batch limit or at a shutdown command.
@@ -533,7 +535,7 @@ impl NodeDriver {
         let (commands, inbound) = (self.to_commands.clone(), self.state.inbound.clone());
         self.state
             .connection_tasks
-            .spawn(carry(channel, link, outgoing, commands, inbound));
+            .spawn(run_connection(channel, link, outgoing, commands, inbound));
         self.handle(Input::Link(LinkInput::Opened {
             link,
             capability,
@@ -641,7 +643,7 @@ impl NodeDriver {
                 Some(done) = self.state.work.join_next() => self.worked(done),
                 Some(input) = self.functions.next(), if !self.functions.is_empty() => self.handle(input),
                 // The tick itself may have ended the wait.
-                () = sleep(Duration::from_millis(LOOK_MS)) => {}
+                () = sleep(Duration::from_millis(CHECK_INTERVAL_MS)) => {}
             }
         }
     }

@@ -54,7 +54,7 @@ pub struct Function {
     /// The timeout, the attempts and the order of its calls.
     pub options: FunctionOptions,
     /// Enforces the limit of calls in flight across all rule stores. Each store also enforces the limit separately.
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl FunctionCall {
@@ -256,12 +256,12 @@ impl Function {
         Self {
             code: Arc::new(move |call| Box::pin(run(call))),
             options,
-            places: Arc::new(Semaphore::new(options.calls_max())),
+            permits: Arc::new(Semaphore::new(options.calls_max())),
         }
     }
 
     async fn call(&self, name: &str, call: FunctionCall) -> Outcome {
-        let _place = self.places.acquire().await;
+        let _permit = self.permits.acquire().await;
         let timeout_ms = self.options.call_ms_max();
         let answer = timeout(Duration::from_millis(timeout_ms), (self.code)(call)).await;
         match answer {

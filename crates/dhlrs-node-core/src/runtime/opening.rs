@@ -15,7 +15,7 @@ use crate::config::outlets::{topic_name, topic_options};
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::StoreOptions;
 use crate::disk::DataDirectory;
-use crate::disk::blobs::BlobPlace;
+use crate::disk::blobs::BlobSettings;
 use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::OpeningStore;
@@ -200,12 +200,12 @@ impl NodeDriver {
         let (published, reader) = watch::channel(first);
         self.published.insert(name.clone(), published);
         opener.readers.insert(name.clone(), reader);
-        let place = BlobPlace::new(
+        let settings = BlobSettings::new(
             durable.is_some(),
             options.blob_bytes_max,
             options.all_blob_bytes_max,
         );
-        self.blobs.add(name.clone(), place);
+        self.blobs.add(name.clone(), settings);
         let Some(data) = durable else { return Ok(None) };
         let may_be_replica = authority != Some(Authority::Owned);
         let replica = may_be_replica.then_some((store_id, replication));

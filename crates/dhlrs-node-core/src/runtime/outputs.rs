@@ -412,10 +412,10 @@ impl NodeDriver {
         if let Some(Waiter::Watch { began: waiter, .. }) = self.state.waiters.get_mut(&call)
             && began
         {
-            let told = waiter
+            let is_notified = waiter
                 .take()
                 .is_some_and(|waiter| waiter.send(result).is_ok());
-            if !told {
+            if !is_notified {
                 self.give_up(call);
             }
             return;

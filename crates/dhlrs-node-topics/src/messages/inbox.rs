@@ -11,11 +11,11 @@ use super::desired::ReadBack;
 use super::filters::covers;
 use super::hash;
 use super::storing::{Cause, Job, Storing};
-use crate::task::{End, TOLD_MS};
+use crate::task::{End, REPORT_INTERVAL_MS};
 
 /// The identifier of the subscriptions that ask for a replay.
 pub(super) const REPLAY_ID: usize = 2;
-const REPORT_TIME: Duration = Duration::from_millis(TOLD_MS / 4);
+const REPORT_TIME: Duration = Duration::from_millis(REPORT_INTERVAL_MS / 4);
 /// A request without an answer is followed by another one after this time, which doubles up to [`PROBE_TIME_MAX`].
 const PROBE_TIME: Duration = Duration::from_secs(2);
 const PROBE_TIME_MAX: Duration = Duration::from_secs(16);

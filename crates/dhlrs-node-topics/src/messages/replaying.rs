@@ -21,7 +21,7 @@ const REPLAY_PAUSE: Duration = Duration::from_secs(2);
 /// Mosquitto's default queue holds this many messages, so a shorter replay is whole.
 const CUT_MESSAGES_MIN: usize = 1_000;
 /// The maximum number of times that a long replay is repeated.
-const REPEATS_MAX: usize = 8;
+const RETRIES_MAX: usize = 8;
 /// The maximum number of records that are asked for, removed or marked together.
 const BATCH_RECORDS_MAX: usize = 256;
 /// The maximum number of records that a problem names.
@@ -53,7 +53,7 @@ impl Replaying<'_, '_> {
         self.await_end_of_replay().await?;
         for index in 0..self.inbox.consumers.len() {
             if !refused.contains(&self.inbox.consumers[index].map.filter) {
-                self.repeat_replay(index).await?;
+                self.retry_replay(index).await?;
             }
         }
         self.inbox
@@ -148,7 +148,7 @@ impl Replaying<'_, '_> {
     }
 
     /// Repeats a long replay until one has had all topics. Mosquitto drops messages whenever it is faster than the line.
-    async fn repeat_replay(&mut self, index: usize) -> Result<(), End> {
+    async fn retry_replay(&mut self, index: usize) -> Result<(), End> {
         let filters = replay_filters(
             &self.inbox.consumers[index].map.filter,
             self.inbox.consumers,
@@ -157,10 +157,10 @@ impl Replaying<'_, '_> {
             replay.topics() >= CUT_MESSAGES_MIN
                 && (replay.is_cut || replay.topics() != replay.known)
         };
-        for repeat in 0..REPEATS_MAX {
+        for retry in 0..RETRIES_MAX {
             let replay = self.inbox.consumers[index].replay.as_ref();
             let Some(replay) =
-                replay.filter(|replay| self.has_identifiers && (repeat > 0 || is_doubtful(replay)))
+                replay.filter(|replay| self.has_identifiers && (retry > 0 || is_doubtful(replay)))
             else {
                 break;
             };

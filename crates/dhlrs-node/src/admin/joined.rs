@@ -82,13 +82,13 @@ impl Joined {
     /// Warns if this node's access file does not admit the inviter.
     pub(crate) fn check_admitted(&self, rights: &Rights) {
         if let Some(key) = self.url.key().filter(|key| !rights.admits(*key)) {
-            let places: String = self
+            let scopes: String = self
                 .stores
                 .iter()
                 .map(|store| format!(" {}", store.name))
                 .collect();
             tracing::warn!(
-                "the access file does not list the inviting node, so the two nodes cannot connect. Run here: dhlrs access add {key}=ITS-NAME write{places}"
+                "the access file does not list the inviting node, so the two nodes cannot connect. Run here: dhlrs access add {key}=ITS-NAME write{scopes}"
             );
         }
     }
@@ -108,7 +108,7 @@ impl Joined {
                 .iter()
                 .position(|options| options.has_name(name.as_str()))
             {
-                Some(place) => stores.remove(place),
+                Some(index) => stores.remove(index),
                 None => defaults(StoreOptions::found(name.as_str())),
             };
             let Some(options) = options.joined(store) else {

@@ -198,7 +198,7 @@ impl Mover {
         attempt.copied = Some(copied);
         self.unfinished = Some(attempt);
         steps.check_copy().await?;
-        match steps.remove_original(&record, read).await {
+        match steps.remove_source(&record, read).await {
             Ok(mut outcome) => {
                 outcome.notes = Vec::from_iter(note);
                 Ok(Some(outcome))

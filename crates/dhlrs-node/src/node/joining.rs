@@ -16,8 +16,8 @@ use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{AdminReply, AdminRequest, Invitation, Welcome};
 
 use crate::admin::joined::Joined;
-use crate::admin::old_copies::on_thread;
-use crate::admin::old_copies::replacement::{self, Replicas};
+use crate::admin::old_replicas::on_thread;
+use crate::admin::old_replicas::replacement::{self, Replicas};
 use crate::node::Node;
 use crate::node::builder::NodeBuilder;
 
@@ -96,8 +96,8 @@ pub async fn join_with<E: From<NodeError>>(
         }
         // If only the file `joined` was lost, the directory has already redeemed this invitation
         // with its current key.
-        let is_repeated = matches!(answer, Ok(None)) && next.is_some() && earlier.is_none();
-        if is_repeated {
+        let is_retry = matches!(answer, Ok(None)) && next.is_some() && earlier.is_none();
+        if is_retry {
             answer = ask(as_before, &url, AdminRequest::Welcome).await;
         }
         match answer {
@@ -119,7 +119,7 @@ pub async fn join_with<E: From<NodeError>>(
                     .stores
                     .retain(|store| store.root.is_none() || next.is_none());
                 joined.take_stores(welcome.stores);
-                if is_repeated {
+                if is_retry {
                     replacement::discard_next_identity(dir);
                     joined.save().await?;
                 } else {

@@ -10,9 +10,9 @@ use dhlrs_identity::Ed25519Verifier;
 use dhlrs_link::KeyTenure;
 use dhlrs_node_access::{AccessAdmin, Rights};
 use dhlrs_node_core::internal::{
-    BoundNetwork, DataDirectory, Disks, DriverParts, DriverTask, Fetcher, GivenStores, KeptOptions,
-    Offers, RunningStores, SetupMerge, StorePlan, Tasks, follow_system_memory, link_urls,
-    random_bytes, serve_templates, wire_driver,
+    BoundNetwork, DataDirectory, Disks, DriverParts, DriverTask, Fetcher, GivenStores, Offers,
+    RunningStores, SavedReplicaOptions, SetupMerge, StorePlan, Tasks, follow_system_memory,
+    link_urls, random_bytes, serve_templates, wire_driver,
 };
 use dhlrs_node_core::{Identity, MemoryLimit, NodeError, NodeErrorKind, NodeHandle};
 use dhlrs_node_topics::TopicPlan;
@@ -27,7 +27,7 @@ use crate::admin::attributions::collect_attributions;
 use crate::admin::history::Upkeep;
 use crate::admin::joined::Joined;
 use crate::admin::moves::Mover;
-use crate::admin::old_copies::{OldCopies, replacement};
+use crate::admin::old_replicas::{OldReplicas, replacement};
 use crate::node::Node;
 use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
@@ -95,7 +95,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     topics.set_running(plan.topics()?)?;
     plan.add_saved(&setup)?;
     topics.pause_others(plan.topics()?)?;
-    let kept = KeptOptions::new(dir.clone(), &plan.stores);
+    let replica_options = SavedReplicaOptions::new(dir.clone(), &plan.stores);
 
     let weak_data = data.as_ref().map(Arc::downgrade);
 
@@ -153,7 +153,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let (mut mover, moves) = Mover::new(stores.node.clone(), data);
     outside.service(
         "the administration",
-        Administration::new(stores.clone(), access, kept, moves).run(ends.admin_calls),
+        Administration::new(stores.clone(), access, replica_options, moves).run(ends.admin_calls),
     );
     Box::pin(mover.resume()).await;
     outside.task("the moves between stores", mover.run());
@@ -161,7 +161,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     if let Some(dir) = dir.as_deref().filter(|_| joined.is_some()) {
         outside.task(
             "the return of old replicas",
-            OldCopies::hand_over(stores.node.clone(), dir)
+            OldReplicas::hand_over(stores.node.clone(), dir)
                 .await?
                 .follow(),
         );

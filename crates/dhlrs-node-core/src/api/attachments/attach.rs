@@ -247,8 +247,8 @@ impl<'a, To> AttachBuilder<'a, To> {
     }
 
     /// Sets a callback that receives the number of bytes uploaded so far, and the total size.
-    pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
-        self.progress = Progress::new(tell);
+    pub fn progress(mut self, notify: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        self.progress = Progress::new(notify);
         self
     }
 
@@ -282,7 +282,7 @@ impl<'a, To> AttachBuilder<'a, To> {
         let (id, pieces) = (outline.id(), outline.piece_count());
         let mut call = self.ask(BlobRequest::Offer(outline.clone())).await?;
         let mut held = self.held(&mut call).await?;
-        self.tell(outline, held);
+        self.notify(outline, held);
         let offset = u64::from(held) * PIECE_BYTES as u64;
         let sought = self.content.seek(SeekFrom::Start(offset)).await;
         sought.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
@@ -310,7 +310,7 @@ impl<'a, To> AttachBuilder<'a, To> {
                 return Err(Refusal::new(RefusalKind::Unavailable, message).into());
             }
             held = now_held;
-            self.tell(outline, held);
+            self.notify(outline, held);
             self.patience.begin();
         }
         Ok(())
@@ -326,10 +326,10 @@ impl<'a, To> AttachBuilder<'a, To> {
         found.is_err_and(|error| error.refusal() == Some(RefusalKind::NoBlob))
     }
 
-    fn tell(&mut self, outline: &Outline, held: u32) {
+    fn notify(&mut self, outline: &Outline, held: u32) {
         let bytes = u64::from(held) * PIECE_BYTES as u64;
         let size_bytes = outline.size_bytes();
-        self.progress.tell(bytes.min(size_bytes), size_bytes);
+        self.progress.notify(bytes.min(size_bytes), size_bytes);
     }
 
     async fn ask(&mut self, request: BlobRequest) -> Result<PendingCall, Error> {

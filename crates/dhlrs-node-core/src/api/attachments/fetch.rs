@@ -100,8 +100,8 @@ impl FetchBuilder<'_> {
     }
 
     /// Sets a callback that receives the number of bytes written so far, and the total size.
-    pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
-        self.progress = Progress::new(tell);
+    pub fn progress(mut self, notify: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        self.progress = Progress::new(notify);
         self
     }
 
@@ -137,7 +137,7 @@ impl FetchBuilder<'_> {
         self.patience.waits_for_blobs = true;
         self.patience.begin();
         let mut written = (self.range.start.min(id.size_bytes) / PIECE_BYTES as u64) as u32;
-        self.progress.tell(0, id.size_bytes);
+        self.progress.notify(0, id.size_bytes);
         while let Err(error) = self.pieces(&outline, &mut written).await {
             self.patience.pause(error).await?;
         }
@@ -254,7 +254,8 @@ impl FetchBuilder<'_> {
             wrote.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
             *written += 1;
             let bytes = u64::from(*written) * outline.piece_bytes(0) as u64;
-            self.progress.tell(bytes.min(id.size_bytes), id.size_bytes);
+            self.progress
+                .notify(bytes.min(id.size_bytes), id.size_bytes);
             self.patience.begin();
         }
         Ok(())
@@ -396,13 +397,13 @@ impl Patience {
 pub(crate) struct Progress(Option<Box<dyn FnMut(u64, u64) + Send>>);
 
 impl Progress {
-    pub(crate) fn new(tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
-        Self(Some(Box::new(tell)))
+    pub(crate) fn new(notify: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        Self(Some(Box::new(notify)))
     }
 
-    pub(crate) fn tell(&mut self, bytes: u64, size_bytes: u64) {
-        if let Some(tell) = &mut self.0 {
-            tell(bytes, size_bytes);
+    pub(crate) fn notify(&mut self, bytes: u64, size_bytes: u64) {
+        if let Some(notify) = &mut self.0 {
+            notify(bytes, size_bytes);
         }
     }
 }

@@ -326,8 +326,8 @@ impl Follower {
 /// Whether the event contains only resolved values. An invalidation has the same kind of change, but comes from a
 /// message.
 fn is_of_resolver(event: &WatchEvent) -> bool {
-    matches!(event, WatchEvent::Changes(told)
-        if told.meta.msg_id.is_none() && told.changes.iter().all(|change| change.kind == ChangeKind::Resolve))
+    matches!(event, WatchEvent::Changes(watched)
+        if watched.meta.msg_id.is_none() && watched.changes.iter().all(|change| change.kind == ChangeKind::Resolve))
 }
 
 /// Whether the error comes from a lost link or a busy store.

@@ -200,7 +200,7 @@ impl<'a> Steps<'a> {
         Ok(())
     }
 
-    pub(super) async fn remove_original(
+    pub(super) async fn remove_source(
         &self,
         record: &Record,
         read: Revision,

@@ -22,14 +22,14 @@ use dhlrs_wire::ProblemKind;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// The old replicas of a running node that have yet to be compared with their successors.
-pub(crate) struct OldCopies {
+pub(crate) struct OldReplicas {
     node: NodeHandle,
     dir: PathBuf,
     /// The old data directories of each store, the oldest first.
     waiting: BTreeMap<StoreName, Vec<PathBuf>>,
 }
 
-impl OldCopies {
+impl OldReplicas {
     /// Passes the old replicas to each open store. Call this before the first link opens, so that no store reports
     /// being in sync before the comparison.
     pub(crate) async fn hand_over(node: NodeHandle, dir: &Path) -> Result<Self, NodeError> {
@@ -46,9 +46,9 @@ impl OldCopies {
             }
         }
         let dir = dir.to_owned();
-        let mut copies = Self { node, dir, waiting };
-        copies.advance_all().await;
-        Ok(copies)
+        let mut replicas = Self { node, dir, waiting };
+        replicas.advance_all().await;
+        Ok(replicas)
     }
 
     /// Runs until all old replicas have been compared.
@@ -63,8 +63,8 @@ impl OldCopies {
         for (store, mut paths) in std::mem::take(&mut self.waiting) {
             paths.retain(|path| path.exists());
             let outcome = self.advance(&store, paths.clone()).await;
-            let place = self.dir.join(OLD);
-            let old = format!("the old replica of {store} in {}", place.display());
+            let folder = self.dir.join(OLD);
+            let old = format!("the old replica of {store} in {}", folder.display());
             let problem = match &outcome {
                 Ok(Some(_)) => None,
                 Ok(None) => Some(format!(
@@ -98,8 +98,8 @@ impl OldCopies {
         let (dir, name) = (self.dir.clone(), store.clone());
         match progress {
             Some(ReturnProgress::NotBegun) => {
-                let copies = on_thread(move || load(&dir, &name, &paths)).await?;
-                self.with_store(store, |store| store.return_from(copies))
+                let replicas = on_thread(move || load(&dir, &name, &paths)).await?;
+                self.with_store(store, |store| store.return_from(replicas))
                     .await;
             }
             Some(ReturnProgress::Done) => on_thread(move || note_compared(&name, &paths)).await?,
@@ -131,13 +131,13 @@ pub(crate) async fn on_thread<T: Send + 'static>(
 
 fn load(dir: &Path, store: &StoreName, paths: &[PathBuf]) -> Result<Vec<OldCopy>, NodeError> {
     let data = DataDir::beside(OsVfs::new(), dir)?;
-    let mut copies = Vec::new();
+    let mut replicas = Vec::new();
     for path in paths {
         let old = DataDir::beside(OsVfs::new(), path)?;
-        copies.extend(read(&old, store)?);
+        replicas.extend(read(&old, store)?);
         share_blobs(&old, &data, store)?;
     }
-    Ok(copies)
+    Ok(replicas)
 }
 
 fn note_compared(store: &StoreName, paths: &[PathBuf]) -> Result<(), NodeError> {

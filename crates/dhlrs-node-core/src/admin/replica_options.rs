@@ -12,7 +12,7 @@ use crate::setup::part::{Part, SetupPart};
 
 /// The options of one store.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Kept {
+pub struct ReplicaOptions {
     /// Whether the replica fetches all attachments.
     pub fetches_attachments: bool,
     /// Whether the replica keeps its whole history.
@@ -21,21 +21,21 @@ pub struct Kept {
 
 /// The options that an admin can add to each replica, and the directory that saves them.
 #[derive(Debug)]
-pub struct KeptOptions {
+pub struct SavedReplicaOptions {
     /// `None`: the node has no data directory.
     dir: Option<PathBuf>,
-    in_force: BTreeMap<StoreName, Kept>,
+    in_force: BTreeMap<StoreName, ReplicaOptions>,
 }
 
-impl KeptOptions {
+impl SavedReplicaOptions {
     /// Starts with the options of the stores that the node opens.
     pub fn new(dir: Option<PathBuf>, stores: &[StoreOptions]) -> Self {
         let in_force = stores.iter().filter_map(|options| {
-            let kept = Kept {
+            let own = ReplicaOptions {
                 fetches_attachments: options.fetches_attachments,
                 retains_all: options.retains_all,
             };
-            Some((options.name.clone().ok()?, kept))
+            Some((options.name.clone().ok()?, own))
         });
         Self {
             dir,
@@ -44,21 +44,21 @@ impl KeptOptions {
     }
 
     /// Returns the options in force.
-    pub fn get(&self, store: &StoreName) -> Kept {
+    pub fn get(&self, store: &StoreName) -> ReplicaOptions {
         self.in_force.get(store).copied().unwrap_or_default()
     }
 
     /// Saves further options of a store. On error, nothing is changed.
-    pub async fn add(&mut self, name: &StoreName, asked: Kept) -> Result<(), NodeError> {
+    pub async fn add(&mut self, name: &StoreName, asked: ReplicaOptions) -> Result<(), NodeError> {
         let store = || name.to_string();
         let parts = [
             (asked.fetches_attachments).then(|| Part::Attachments { store: store() }),
             asked.retains_all.then(|| Part::Retain { store: store() }),
         ];
         self.save(parts.into_iter().flatten().collect()).await?;
-        let kept = self.in_force.entry(name.clone()).or_default();
-        kept.fetches_attachments |= asked.fetches_attachments;
-        kept.retains_all |= asked.retains_all;
+        let own = self.in_force.entry(name.clone()).or_default();
+        own.fetches_attachments |= asked.fetches_attachments;
+        own.retains_all |= asked.retains_all;
         Ok(())
     }
 
