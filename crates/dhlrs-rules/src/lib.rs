@@ -86,11 +86,6 @@ pub use dhlrs_expr::{
     MISTAKES_MAX, Mistake, MistakeKind, Origin, Outcome, ParseKeyError, REGEX_BYTES_MAX,
     REGEXES_MAX, Source, argument_of_bag, argument_to_json, is_document, unfit_argument,
 };
-#[doc(hidden)]
-pub use dhlrs_expr::{
-    CheckedRecord, ClaimCondition, Conditions, FieldTest, Formula, FormulaNote, RecordCheck,
-    RecordField, SortOrder, value_order,
-};
 pub use error::RulesError;
 pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot, Witness};
 pub use limits::{

@@ -8,16 +8,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
+use dhlrs_node_access::Rights;
+use dhlrs_node_core::internal::{StoreDefaults, text_file};
+use dhlrs_node_core::{NodeError, NodeErrorKind, StoreOptions};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::file_names::JOINED;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
-
-use crate::admin::rights::Rights;
-use crate::config::store_kind::StoreKind;
-use crate::config::store_options::{StoreDefaults, StoreOptions};
-use crate::disk::text_file;
-use crate::error::{NodeError, NodeErrorKind};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Joined {
@@ -85,13 +82,13 @@ impl Joined {
     /// Warns if this node's access file does not admit the inviter.
     pub(crate) fn check_admitted(&self, rights: &Rights) {
         if let Some(key) = self.url.key().filter(|key| !rights.admits(*key)) {
-            let places: String = self
+            let scopes: String = self
                 .stores
                 .iter()
                 .map(|store| format!(" {}", store.name))
                 .collect();
             tracing::warn!(
-                "the access file does not list the inviting node, so the two nodes cannot connect. Run here: dhlrs access add {key}=ITS-NAME write{places}"
+                "the access file does not list the inviting node, so the two nodes cannot connect. Run here: dhlrs access add {key}=ITS-NAME write{scopes}"
             );
         }
     }
@@ -105,34 +102,23 @@ impl Joined {
         defaults: &StoreDefaults,
     ) -> Result<(), NodeError> {
         connects.push(self.url.to_string());
-        for JoinedStore {
-            name,
-            root,
-            is_writable,
-        } in &self.stores
-        {
+        for store in &self.stores {
+            let name = &store.name;
             let options = match stores
                 .iter()
                 .position(|options| options.has_name(name.as_str()))
             {
-                Some(place) => stores.remove(place),
+                Some(index) => stores.remove(index),
                 None => defaults(StoreOptions::found(name.as_str())),
             };
-            if !matches!(options.kind, StoreKind::Stored | StoreKind::Replicated)
-                || options.root.is_some() && options.root != *root
-            {
+            let Some(options) = options.joined(store) else {
                 let message = format!(
                     "store {name} was joined as a replica from {}, but its options specify another kind or root key",
                     self.url.clone().without_key()
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));
-            }
-            stores.push(StoreOptions {
-                kind: StoreKind::Replicated,
-                root: *root,
-                is_read_only: !is_writable,
-                ..options
-            });
+            };
+            stores.push(options);
         }
         Ok(())
     }

@@ -8,27 +8,22 @@ use std::time::Duration;
 
 use dhlrs_bag::Content;
 use dhlrs_engine::Relaying;
+use dhlrs_expr::FunctionOptions;
 use dhlrs_identity::PublicKey;
+use dhlrs_node_core::internal::{
+    Code, Disks, Function, Patience, Shared, StoreDefaults, VfsDisks, code, ms,
+};
+use dhlrs_node_core::{
+    Error, FunctionCall, FunctionError, Identity, MemoryLimit, NodeError, NodeHandle, StoreOptions,
+    StoreTemplate, vfs_for_logs,
+};
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
-use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::Vfs;
 use dhlrs_transport::Transport;
 
-use crate::api::node_handle::NodeHandle;
-use crate::config::identity::Identity;
-use crate::config::memory::MemoryLimit;
-use crate::config::store_options::{StoreDefaults, StoreOptions};
-use crate::config::template::StoreTemplate;
-use crate::disk::spool::vfs_for_logs;
-use crate::disk::{Disks, VfsDisks};
-use crate::error::{Error, NodeError};
-use crate::mailbox::shared::Shared;
 use crate::node::Node;
 use crate::node::start::start;
-use crate::runtime::driver::Patience;
-use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
-use crate::runtime::resolver_tasks::{Code, code};
 
 /// The configuration of a node. Call [`start`](Self::start) to run it.
 #[must_use = "a builder does nothing until it is started"]
@@ -180,7 +175,7 @@ impl NodeBuilder {
     }
 
     /// Uses `transport` for URLs with this `scheme`. The features `websocket`, `tcp`, `nats`, `redis`, `kafka` and `mqtt`
-    /// provide default transports without credentials or certificates, for the schemes that are not given here.
+    /// of `dhlrs` provide default transports without credentials or certificates, for the schemes that are not given here.
     pub fn transport(mut self, scheme: &str, transport: impl Transport + 'static) -> Self {
         self.transports
             .push((scheme.to_owned(), Arc::new(transport)));
@@ -188,8 +183,7 @@ impl NodeBuilder {
     }
 
     /// Uses this transport for `ws://` and `wss://`, for example to configure certificates.
-    #[cfg(feature = "websocket")]
-    pub fn web_socket(mut self, transport: dhlrs_transport_websocket::WebSocketTransport) -> Self {
+    pub fn web_socket(mut self, transport: impl Transport + 'static) -> Self {
         let transport: Arc<dyn Transport> = Arc::new(transport);
         self.transports.push(("ws".to_owned(), transport.clone()));
         self.transports.push(("wss".to_owned(), transport));
@@ -295,7 +289,7 @@ impl NodeBuilder {
     #[doc(hidden)]
     pub fn patience(mut self, silence: Duration, on_wait: fn()) -> Self {
         self.patience = Some(Patience {
-            silence_ms: crate::clock::ms(silence),
+            silence_ms: ms(silence),
             on_wait,
         });
         self
@@ -422,7 +416,7 @@ impl NodeBuilder {
         let started = Arc::clone(&self.started);
         self.resolver(name, options, move |call| {
             let shared = started.get().and_then(Weak::upgrade);
-            let running = shared.map(|shared| run(call, NodeHandle { shared }));
+            let running = shared.map(|shared| run(call, NodeHandle::new(shared)));
             async move { running.ok_or_else(Error::closed)?.await }
         })
     }

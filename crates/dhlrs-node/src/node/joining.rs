@@ -7,19 +7,17 @@
 use std::path::Path;
 use std::time::Duration;
 
+use dhlrs_node_core::internal::wall_timestamp;
+use dhlrs_node_core::{Identity, NodeError, NodeErrorKind, NodeHandle};
 use dhlrs_path::NodeName;
 use dhlrs_storage::{DataDir, OsVfs};
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{AdminReply, AdminRequest, Invitation, Welcome};
 
-use crate::admin::access_text::wall_time;
 use crate::admin::joined::Joined;
-use crate::admin::old_copies::on_thread;
-use crate::admin::old_copies::replacement::{self, Replicas};
-use crate::api::node_handle::NodeHandle;
-use crate::config::identity::Identity;
-use crate::error::{NodeError, NodeErrorKind};
+use crate::admin::old_replicas::on_thread;
+use crate::admin::old_replicas::replacement::{self, Replicas};
 use crate::node::Node;
 use crate::node::builder::NodeBuilder;
 
@@ -98,8 +96,8 @@ pub async fn join_with<E: From<NodeError>>(
         }
         // If only the file `joined` was lost, the directory has already redeemed this invitation
         // with its current key.
-        let is_repeated = matches!(answer, Ok(None)) && next.is_some() && earlier.is_none();
-        if is_repeated {
+        let is_retry = matches!(answer, Ok(None)) && next.is_some() && earlier.is_none();
+        if is_retry {
             answer = ask(as_before, &url, AdminRequest::Welcome).await;
         }
         match answer {
@@ -121,7 +119,7 @@ pub async fn join_with<E: From<NodeError>>(
                     .stores
                     .retain(|store| store.root.is_none() || next.is_none());
                 joined.take_stores(welcome.stores);
-                if is_repeated {
+                if is_retry {
                     replacement::discard_next_identity(dir);
                     joined.save().await?;
                 } else {
@@ -129,7 +127,7 @@ pub async fn join_with<E: From<NodeError>>(
                 }
                 return Ok(joined.name);
             }
-            Ok(None) if wall_time() >= invitation.until => {
+            Ok(None) if wall_timestamp() >= invitation.until => {
                 return Err(unusable(format!(
                     "the invitation has expired at {}",
                     invitation.until

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use dhlrs_expr::Outcome;
 use dhlrs_node::{
     FunctionError, FunctionOptions, Node, NodeHandle, StoreOptions, WorkRequest, WorkerAttempt,
     WorkerPoll,
 };
-use dhlrs_rules::Outcome;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -1,7 +1,7 @@
 //! Rules whose leader reacts. An owned store stands for the strong one, and the test decides when a member hears of it.
 
 use dhlrs_bag::{Edit, GuardedEdit};
-use dhlrs_rules::Outcome;
+use dhlrs_expr::Outcome;
 use dhlrs_store::{Config, ErrandId, Input, Output, Reacting, Role, Ruling, Store, Turn};
 use dhlrs_wire::{Extra, RESTORED_WITHOUT_REACTIONS};
 
