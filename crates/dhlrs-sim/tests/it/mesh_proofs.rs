@@ -62,12 +62,12 @@ fn two_ends_that_never_meet_are_equal_for_the_bytes_of_their_runs() {
     field.cluster.run_for(1_000);
     field.assert_equal();
     for at in 0..3 {
-        let reduced = store(&field, at).reduced();
-        for (feed, state) in store(&field, at).feeds_held() {
+        let reduced = store(&field, at).replica().reduced();
+        for (feed, state) in store(&field, at).replica().feeds_held() {
             assert_eq!(reduced[&feed].seq, state.end.seq, "lag of n{at}");
         }
     }
-    let floor = store(&field, 1).run_bytes();
+    let floor = store(&field, 1).replica().run_bytes();
     let full = full_run_bytes(store(&field, 1)).unwrap();
     for (wire, before) in field.wires.iter().zip(before) {
         let ways = field.cluster.traffic(*wire).into_iter().zip(before);
@@ -130,13 +130,13 @@ fn a_writer_that_loses_power_again_and_again_loses_nothing_and_forks_no_feed() {
         for (path, value) in &acknowledged {
             assert_eq!(tree.get(path), Some(&Value::from(*value)), "{path}");
         }
-        let feeds = store(&field, at).feeds_held().count();
+        let feeds = store(&field, at).replica().feeds_held().count();
         assert!(
             feeds as u64 <= crashes,
             "{feeds} feeds: at most one a process"
         );
-        assert_eq!(store(&field, at).feeds_closed().count(), 0, "no fork");
-        assert_eq!(store(&field, at).draft_events().count(), 0, "no drafts");
+        assert_eq!(store(&field, at).replica().feeds_closed().count(), 0, "no fork");
+        assert_eq!(store(&field, at).replica().draft_events().count(), 0, "no drafts");
     }
 }
 
@@ -193,7 +193,7 @@ impl Hostile {
     }
 
     fn feeds(&self, at: usize) -> usize {
-        store(&self.field, at).feeds_held().count()
+        store(&self.field, at).replica().feeds_held().count()
     }
 
     /// Checks that both honest replicas still exchange their writes and converge.
@@ -220,7 +220,7 @@ fn a_strangers_event_under_any_name_is_refused_and_locks_nobody_out() {
     let mut names = vec![*author(2).feed()];
     hostile.field.write(0, set("mine", 1));
     hostile.field.cluster.run_for(500);
-    names.extend(store(&hostile.field, 0).feeds_held().map(|(feed, _)| feed));
+    names.extend(store(&hostile.field, 0).replica().feeds_held().map(|(feed, _)| feed));
     for feed in &names {
         hostile.says(run_message(feed, &run));
     }
@@ -265,7 +265,7 @@ fn a_fork_is_proven_to_all_and_ends_the_liar_alone() {
     hostile.says(run_message(&feed, &second));
     hostile.the_honest_go_on();
     for at in 0..2 {
-        let closed: Vec<_> = store(&hostile.field, at).feeds_closed().collect();
+        let closed: Vec<_> = store(&hostile.field, at).replica().feeds_closed().collect();
         assert_eq!(closed, [(feed, 0)]);
     }
 }

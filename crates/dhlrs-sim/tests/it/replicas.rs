@@ -173,8 +173,8 @@ fn the_feeds_of_a_process_that_restarted_arrive_in_an_order_in_which_they_show()
     let until_ms = field.cluster.now_ms() + 30_000;
     let mut feeds = 0;
     while field.cluster.step(until_ms) {
-        feeds = field.store(1).feeds_held().count();
-        assert_eq!(field.store(1).reduced().len(), feeds);
+        feeds = field.store(1).replica().feeds_held().count();
+        assert_eq!(field.store(1).replica().reduced().len(), feeds);
     }
     assert_eq!(feeds, STARTS);
 }
@@ -193,7 +193,7 @@ fn a_change_whose_cause_has_not_arrived_waits_and_holds_up_no_other_feed() {
     field.write(1, set("effect", 1));
     field.cluster.run_for(5_000);
     field.cluster.heal(last_wire);
-    while field.store(2).feeds_held().count() == 0 {
+    while field.store(2).replica().feeds_held().count() == 0 {
         assert!(field.cluster.step(60_000));
     }
     field.cluster.cut(last_wire);

@@ -82,7 +82,7 @@ fn with_a_member(seed: u64, feed_bytes_max: Option<u64>) -> (Hostile, Author) {
             capability,
         },
     );
-    let log = store(&field, 0).control_log().unwrap();
+    let log = store(&field, 0).replica().control_log().unwrap();
     let (feed, _) = log.grants_of(&LIAR).next().unwrap();
     let (signer, first) = (
         KeyedHashSigner::new(REALM, LIAR),
@@ -201,7 +201,7 @@ fn writes_outside_of_a_grant_have_no_effect_anywhere() {
     hostile.field.cluster.run_for(5_000);
     hostile.field.assert_equal();
     for at in 0..2 {
-        let reduced = store(&hostile.field, at).reduced();
+        let reduced = store(&hostile.field, at).replica().reduced();
         assert_eq!(
             reduced[liar.feed()].seq,
             count,
@@ -229,7 +229,7 @@ fn writes_beyond_a_quota_are_neither_stored_nor_passed_on() {
     hostile.field.cluster.run_for(20_000);
     hostile.field.assert_equal();
     for at in 0..2 {
-        let mut feeds = store(&hostile.field, at).feeds_held();
+        let mut feeds = store(&hostile.field, at).replica().feeds_held();
         let held = feeds.find(|(feed, _)| feed == liar.feed()).unwrap().1;
         assert_eq!(held.end.seq, granted, "n{at}");
         let tree = store(&hostile.field, at).published();
