@@ -27,7 +27,7 @@ pub use sources::{CODE_LINES_MAX, lib_rs, source_file};
 use crate::{Workspace, XtaskError, report};
 
 /// A crate below this layer is a core crate: deterministic, without tokio and IO.
-pub const EDGE_LAYER: u64 = 6;
+pub const EDGE_LAYER: u64 = 8;
 
 /// One broken rule, with the place and what to do about it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,6 +1,8 @@
 //! The kinds of store, which differ in the way that a write is decided: owned, replicated, ruled, strong and mirror.
 //!
-//! Each kind has a module for its specific logic. [`Kind`] dispatches each call to the right module.
+//! Each kind has a crate or a module for its logic, and [`Kind`] dispatches each call to it. A new kind needs arms in
+//! `dispatch` and `restore`, and a constructor of `Store`. If it stores data of its own, it also needs variants of `Record`
+//! and `Part` in `dhlrs-store-core`. Programs select it through `StoreKind` of `dhlrs-node-core`.
 
 pub mod cluster_layout;
 mod dispatch;

@@ -1,4 +1,4 @@
-//! The order of the modules in the large crates, as their documentation states it.
+//! The order of the modules in the large crates. A module may use only itself and those before it.
 
 #![expect(
     clippy::unwrap_used,
@@ -14,9 +14,10 @@ const MIGRATE: &str = "migrate";
 #[test]
 fn no_import_of_the_store_points_up() {
     check(
-        "dhlrs-store",
-        "planted error request config durable port state serving write kinds  machine",
+        "dhlrs-store-core",
+        "planted error request config edits durable port state serving write kinds",
     );
+    check("dhlrs-store", "serving kinds past machine store");
 }
 
 #[test]
