@@ -5,45 +5,40 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_clock::Time;
 use dhlrs_feed::{FeedId, FeedSet};
 use dhlrs_store_core::durable::cursor::{ForwardCursor, ForwardId};
 use dhlrs_store_core::durable::record::{Left, Merged};
 use dhlrs_wire::DraftCause;
 
+use crate::reapplication::copy_withdrawn;
+use crate::recorder::Recorder;
 use crate::replica::Replica;
-use crate::replicated::{ReplicaContext, Replicated};
 
 /// Signs the events that an earlier release has left unsigned in a store with a root key.
-pub(crate) fn sign_unsigned_events(own: &mut Replicated, cx: &mut ReplicaContext<'_>, now: Time) {
-    own.seal(cx, now);
+pub(crate) fn sign_unsigned_events(recorder: &mut Recorder<'_, '_>) {
+    recorder.seal();
 }
 
 /// Reapplies, in a new feed, the events that an earlier release has left unsigned in a store without a root key. No
 /// other replica has these events.
-pub(crate) fn reapply_unsigned_events(
-    own: &mut Replicated,
-    cx: &mut ReplicaContext<'_>,
-    now: Time,
-) {
-    let Some(last) = &own.replica.own else {
+pub(crate) fn reapply_unsigned_events(recorder: &mut Recorder<'_, '_>) {
+    let Some((feed, signed)) = recorder.replica.own.signed_end() else {
         return;
     };
-    let feed = *last.writer.feed();
     let left = Left {
         feed,
         why: DraftCause::Restored,
-        void_from: last.signed.0.seq + 1,
+        void_from: signed.seq + 1,
     };
-    own.merge(cx, now, vec![Merged::Left(left)], left.into());
-    own.copy_withdrawn(cx, now, feed, false);
+    recorder.merge(vec![Merged::Left(left)], left.into());
+    copy_withdrawn(recorder, feed, false);
 }
 
 /// Fills in the number of events that the replica has written to its feed, if the checkpoint lacks that number.
 pub(crate) fn count_written_events(replica: &mut Replica) {
-    if let Some(own) = &replica.own {
+    if let Some(own) = &replica.own.current {
         let (feed, end) = (*own.writer.feed(), own.writer.head());
-        replica.written.entry(feed).or_insert(end.seq);
+        replica.own.written.entry(feed).or_insert(end.seq);
     }
 }
 
@@ -58,7 +53,7 @@ pub(crate) fn unheard_if_rooted(
 
 /// Whether a release without policies has merged the shares of this replica. Its log has no [`Merged::Policies`].
 pub(crate) fn has_shares_without_policies(replica: &Replica) -> bool {
-    replica.merged_by.is_none() && replica.reducer.has_shares()
+    replica.shares.merged_by.is_none() && replica.reducer.has_shares()
 }
 
 /// Ends the sessions of the forwards of a replica that [has shares without policies](has_shares_without_policies). That

@@ -1,5 +1,9 @@
 //! Converts an intent to the payloads of local events, without changing any state.
 
+mod forwarded;
+mod policy_bags;
+mod removals;
+
 use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Value};
 use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::{PolicyErrorKind, ShareWriter};
@@ -10,11 +14,11 @@ use dhlrs_store_core::write::size_limit::Room;
 use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind, WritePurpose};
 
-use crate::control::callers::CallerGrant;
-use crate::control::membership::{below, not_allowed};
-use crate::forwarded::Joined;
-use crate::policy_bags::check_new_bags;
-use crate::removals::{begins_rewrite, later_events, settling_events};
+use crate::parts::grants::{CallerGrant, below, not_allowed};
+use crate::plan::forwarded::Joined;
+use crate::plan::policy_bags::check_new_bags;
+use crate::plan::removals::{begins_rewrite, later_events, settling_events};
+use crate::repeats::is_recent;
 use crate::replica::Replica;
 
 /// The transactions of an intent, which the replica may write.
@@ -82,6 +86,7 @@ impl Planner<'_> {
         state: &mut State,
         edits: Edits<'_>,
     ) -> Result<Plan, Refusal> {
+        let membership = replica.membership();
         let removes_whole = !begins_rewrite(edits);
         let State {
             head,
@@ -91,7 +96,7 @@ impl Planner<'_> {
             ..
         } = state;
         let (saved_behind, last_capability) = saves_drafts
-            .then(|| replica.awaits_feed())
+            .then(|| membership.awaits_feed())
             .flatten()
             .unzip();
         let capability = self
@@ -102,7 +107,7 @@ impl Planner<'_> {
             // The tree does not include earlier additions that were saved as drafts, so no addition can continue an
             // existing share.
             Some(_) => ShareWriter::new(self.random),
-            None => replica.share_writer(self.random),
+            None => replica.shares.writer_or_new(replica.key(), self.random),
         };
         let is_of_caller = self.intent.is_of_caller();
         let mut trial = Trial {
@@ -116,13 +121,13 @@ impl Planner<'_> {
                 .store_attempt(&head.bag, shares, self.writes_differences)
                 .removing_whole(removes_whole)
                 .of_caller(is_of_caller)
-                .granted(capability.or_else(|| replica.capability())),
+                .granted(capability.or_else(|| membership.capability())),
             confirms: self.intent.extras.contains(&Extra::Confirm),
             local: Vec::new(),
         };
         trial.attempt.write_whole(Extra::whole_paths(edits.extras));
         if *continues_shares {
-            trial.attempt = trial.attempt.continuing_shares(replica.feed_of_shares());
+            trial.attempt = trial.attempt.continuing_shares(feed_of_shares(replica));
         }
         let ordered = order(
             &mut trial,
@@ -135,15 +140,13 @@ impl Planner<'_> {
         let later = trial.attempt.take_later_removes();
         let later_removes = later.len();
         let markers = trial.attempt.take_text_markers();
-        let (
-            Trial {
-                attempt,
-                local,
-                repeats,
-                ..
-            },
-            emitted,
-        ) = (trial, &self.intent.emitted);
+        let Trial {
+            attempt,
+            local,
+            repeats,
+            ..
+        } = trial;
+        let emitted = &self.intent.emitted;
         let (share_writer, replacements) = (attempt.share_writer(), attempt.replacements().clone());
         // A single edit may become several transactions, as a long sort does.
         let atomic = edits.atomic && (ordered.parts > 1 || !emitted.is_empty());
@@ -151,7 +154,8 @@ impl Planner<'_> {
             true => vec![attempt.into_transaction().map_err(not_events)?],
             false => attempt.into_transactions(),
         };
-        let mut transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
+        let transactions = with_emitted(transactions, emitted, atomic)?;
+        let mut transactions = below(membership.capability(), transactions);
         let settling = settling_events(&replica.reducer, edits.extras);
         transactions.extend(settling.into_iter().map(|event| vec![event]));
         transactions.extend(markers.into_iter().map(|op| vec![Payload::Tree(op)]));
@@ -161,7 +165,7 @@ impl Planner<'_> {
             let (kind, bytes) = (dhlrs_reducer::RESTORE_KIND.into(), Vec::new());
             let mark = Payload::Other { kind, bytes };
             // Only a grant for the whole store may suppress the reactions at other replicas.
-            let grants = [capability, last_capability, replica.capability()];
+            let grants = [capability, last_capability, membership.capability()];
             let is_allowed = grants.iter().flatten().all(|grant| grant.allows(&mark));
             for transaction in transactions.iter_mut().filter(|_| is_allowed) {
                 if transaction.len() < TRANSACTION_EVENTS_MAX {
@@ -170,24 +174,17 @@ impl Planner<'_> {
             }
         }
         let caller_bytes = match self.grant {
-            Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,
+            Some(grant) => grant.check(&head.bag, &transactions, &replica.grants.caller_bytes)?,
             None => 0,
         };
         if let Some(last_capability) = last_capability {
-            if let Some(refused) = transactions
-                .iter()
-                .flatten()
-                .find(|own| !last_capability.allows(own))
-            {
-                return Err(not_allowed(
-                    "this process",
-                    &head.bag,
-                    last_capability,
-                    refused,
-                ));
+            let mut payloads = transactions.iter().flatten();
+            if let Some(refused) = payloads.find(|own| !last_capability.allows(own)) {
+                let refusal = not_allowed("this process", &head.bag, last_capability, refused);
+                return Err(refusal);
             }
         } else if !transactions.is_empty() {
-            replica.may_write(&config.name, &head.bag, &transactions)?;
+            membership.may_write(&config.name, &head.bag, &transactions)?;
         }
         Ok(Plan {
             ordered,
@@ -201,6 +198,13 @@ impl Planner<'_> {
             saved_behind,
         })
     }
+}
+
+/// Returns the feed whose counter shares (per-writer totals) a new addition may update. `None`: there is no such
+/// feed, or one of our drafts may rewrite those shares.
+fn feed_of_shares(replica: &Replica) -> Option<FeedId> {
+    let feed = replica.own.feed().or(replica.own.continued);
+    feed.filter(|_| !replica.has_own_drafts())
 }
 
 /// Tries edits on a fork of the tree. Their actual changes are known only when their events are applied to the tree.
@@ -235,7 +239,7 @@ impl Ground for Trial<'_> {
             .then(|| self.attempt.repetition(edit, ops))
             .flatten()
         {
-            Some(own) if self.replica.is_recent(&own, self.now_ms) => {
+            Some(own) if is_recent(self.replica, &own, self.now_ms) => {
                 self.repeats.push((own.node, own.value))
             }
             Some(own) => self.attempt.repeat(own),

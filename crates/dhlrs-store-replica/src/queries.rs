@@ -1,19 +1,18 @@
 //! Requests from people and neighbours to a replica: about its feeds, its history, its drafts, and its authors.
 
-mod attributions;
+pub(crate) mod attributions;
 mod control;
-pub(crate) mod drafts;
-pub(crate) mod event_row;
-mod feeds;
+mod drafts;
+pub(crate) mod feeds;
 mod history;
 mod kept_log;
 pub(crate) mod lanes;
 pub(crate) mod past_events;
-pub(crate) mod periods;
-pub(crate) mod trees;
+mod periods;
+mod trees;
 mod views;
 
-use dhlrs_clock::Time;
+use dhlrs_reducer::Reducer;
 use dhlrs_store_core::port::long_read::{Computed, LongRead};
 use dhlrs_store_core::port::work::{Task, Work};
 use dhlrs_store_core::port::{Output, Outputs};
@@ -21,187 +20,154 @@ use dhlrs_store_core::request::{Caller, KindRequest, RequestId};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
-use self::lanes::{Asked, Lane, Running};
-use crate::replicated::{ReplicaContext, Replicated};
+use crate::control::ControlFollower;
+use crate::control::joining::{ServedCheckpoint, encoded_checkpoint};
+use crate::exchange::Exchange;
+use crate::queries::attributions::{attributions, signed_in_memory};
+use crate::queries::control::answer_control;
+use crate::queries::drafts::answer_drafts;
+use crate::queries::feeds::{feeds_page, hashed_feeds};
+use crate::queries::history::{history, siblings_page};
+use crate::queries::lanes::{Lane, Lanes, QueuedRequest, Running};
+use crate::queries::periods::Spans;
+use crate::queries::trees::{other_tree, read_named_view};
+use crate::rejoin::Rejoin;
 
 /// The maximum number of bag nodes and events that a read examines in the store's own thread: about 10 ms.
 const SHORT_READ_ITEMS_MAX: usize = 2_048;
 
-impl Replicated {
-    /// Answers a request. The answer is held until its commit group is durable, because it may contain data that is not
-    /// on disk yet.
-    pub fn ask(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        request: KindRequest,
-        out: &mut Outputs,
-    ) {
-        let attributions = &mut cx.state.attributions;
-        if let KindRequest::SignedAttributions(_) = request {
-            attributions.is_shared |= caller.is_neighbour
-                && attributions
-                    .inviter
-                    .is_some_and(|key| caller.neighbour == Some(key));
-        }
-        let asked = Asked {
-            id,
-            caller: caller.clone(),
-            request,
-        };
-        self.execute(cx, now, asked, out);
-    }
+/// The run-time state of long reads.
+#[derive(Debug, Default)]
+pub(crate) struct LongReads {
+    pub(crate) lanes: Lanes,
+    pub(crate) served: ServedCheckpoint,
+    spans: Spans,
+}
 
+/// Answers requests during one input of the store.
+pub(crate) struct RequestHandler<'a, 'c> {
+    pub(crate) exchange: Exchange<'a, 'c>,
+    pub(crate) follower: &'a mut ControlFollower,
+    pub(crate) rejoin: &'a mut Rejoin,
+    pub(crate) reads: &'a mut LongReads,
+}
+
+impl RequestHandler<'_, '_> {
     /// Answers a finished long read, and starts the reads that were waiting for it.
-    pub fn finish_read(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        id: RequestId,
-        result: Result<Computed, Refusal>,
-        out: &mut Outputs,
-    ) {
-        if let Some(running) = self.lanes.end(id) {
-            self.answer_read(cx, now, &running, result, out);
+    pub(crate) fn finish_read(&mut self, id: RequestId, result: Result<Computed, Refusal>) {
+        if let Some(running) = self.reads.lanes.end(id) {
+            self.answer_read(&running, result);
         }
-        while let Some(asked) = self.lanes.take_ready() {
-            self.execute(cx, now, asked, out);
+        while let Some(queued) = self.reads.lanes.take_ready() {
+            self.execute(queued);
         }
     }
 
-    fn execute(&mut self, cx: &mut ReplicaContext<'_>, now: Time, asked: Asked, out: &mut Outputs) {
-        let id = asked.id;
-        let waits_for_disk = !matches!(asked.request, KindRequest::MarkCheckpoint { .. });
-        if waits_for_disk && !cx.state.takes_more(id, out) {
+    pub(crate) fn execute(&mut self, queued: QueuedRequest) {
+        let (exchange, reads) = (&mut self.exchange, &mut *self.reads);
+        let replica = &mut *exchange.recorder.replica;
+        let state = &mut *exchange.recorder.cx.state;
+        let id = queued.id;
+        let waits_for_disk = !matches!(queued.request, KindRequest::MarkCheckpoint { .. });
+        if waits_for_disk && !state.takes_more(id, exchange.out) {
             return;
         }
-        let lane = self.lane_of(cx.state, &asked.request);
-        if let Some(lane) = lane.filter(|lane| self.lanes.is_busy(*lane)) {
-            return match self.lanes.wait(lane, asked) {
-                Ok(()) => out.push(Output::Prolonged(id)),
-                Err(refusal) => refuse(id, refusal, out),
+        let lane = lane_of(&replica.reducer, &reads.served, state, &queued.request);
+        if let Some(lane) = lane.filter(|lane| reads.lanes.is_busy(*lane)) {
+            return match reads.lanes.wait(lane, queued) {
+                Ok(()) => exchange.out.push(Output::Prolonged(id)),
+                Err(refusal) => refuse(id, refusal, exchange.out),
             };
         }
-        let Asked {
-            caller, request, ..
-        } = asked;
-        let (lane, read) = match (lane, request) {
-            (Some(lane), KindRequest::Feeds { after }) => {
-                (lane, Ok(self.hashed_feeds(cx, now, after)))
-            }
+        let caller = queued.caller;
+        let (lane, read) = match (lane, queued.request) {
+            (Some(lane), KindRequest::Feeds { after }) => (lane, Ok(hashed_feeds(exchange, after))),
             (Some(lane), KindRequest::History(request)) => {
                 let scope = caller.scope_around(&request.path);
-                (lane, Ok(self.history(cx.state, scope, *request)))
+                let read = history(replica, &reads.spans, state, scope, *request);
+                (lane, Ok(read))
             }
             (Some(lane), KindRequest::Attributions(events))
-                if let Some(source) = &cx.state.attributions.source =>
+                if let Some(source) = &state.attributions.source =>
             {
-                let files = self.replica.attributions(source.clone());
+                let files = attributions(replica, source.clone());
                 let find = move || files.find(&events).map(Computed::Attributions);
                 (lane, Ok(LongRead::new(find)))
             }
             (Some(lane), KindRequest::SignedAttributions(wanted))
-                if let Some(source) = &cx.state.attributions.source =>
+                if let Some(source) = &state.attributions.source =>
             {
-                let files = self.replica.attributions(source.clone());
+                let files = attributions(replica, source.clone());
                 let find = move || files.signed(&wanted).map(Computed::SignedAttributions);
                 (lane, Ok(LongRead::new(find)))
             }
-            (Some(lane), KindRequest::Read(read)) => {
-                (lane, self.other_tree(cx.state, &caller, *read))
-            }
+            (Some(lane), KindRequest::Read(read)) => (
+                lane,
+                other_tree(replica, &reads.spans, state, &caller, *read),
+            ),
             (Some(lane), KindRequest::MarkCheckpoint { mark, piece }) => {
-                (lane, self.encoded_checkpoint(cx.state, mark, piece))
+                (lane, encoded_checkpoint(replica, state, mark, piece))
             }
-            (_, request) => return self.answer_short(cx, now, id, &caller, request, out),
+            (_, request) => return self.answer_short(id, &caller, request),
         };
+        let (replica, state) = (&*exchange.recorder.replica, &*exchange.recorder.cx.state);
         let running = Running {
             id,
             caller,
-            revision: cx.state.revision(),
+            revision: state.revision(),
             is_outdated: false,
         };
-        let is_large = self.replica.reducer.size() > SHORT_READ_ITEMS_MAX as u64;
+        let is_large = replica.reducer.size() > SHORT_READ_ITEMS_MAX as u64;
         let reads_files = lane == Lane::Attributions
-            || matches!(lane, Lane::History | Lane::Past) && cx.state.kept_log.is_some();
+            || matches!(lane, Lane::History | Lane::Past) && state.kept_log.is_some();
         match read {
             Ok(read) if is_large || reads_files => {
-                self.lanes.begin(lane, running);
-                out.push(Output::Prolonged(id));
-                out.push(Output::Work(Work(Task::Read(id, read))));
+                reads.lanes.begin(lane, running);
+                exchange.out.push(Output::Prolonged(id));
+                exchange.out.push(Output::Work(Work(Task::Read(id, read))));
             }
-            read => self.answer_read(cx, now, &running, read.and_then(LongRead::run), out),
+            read => self.answer_read(&running, read.and_then(LongRead::run)),
         }
     }
 
-    /// Returns the queue (lane) in which a long read waits, or `None` if the request is not a long read.
-    fn lane_of(&self, state: &State, request: &KindRequest) -> Option<Lane> {
-        match request {
-            KindRequest::Feeds { .. } => {
-                (self.replica.reducer.unhashed_nodes() > SHORT_READ_ITEMS_MAX).then_some(Lane::Hash)
-            }
-            KindRequest::History(request) => (!request.siblings).then_some(Lane::History),
-            KindRequest::SignedAttributions(_) if !state.attributions.is_shared => None,
-            KindRequest::Attributions(_) | KindRequest::SignedAttributions(_) => state
-                .attributions
-                .source
-                .is_some()
-                .then_some(Lane::Attributions),
-            KindRequest::Read(read) => trees::lane_of(&self.replica.reducer, &state.head.bag, read),
-            KindRequest::MarkCheckpoint { mark, .. } => {
-                (!self.serves(*mark)).then_some(Lane::Checkpoint)
-            }
-            KindRequest::Drafts(_) | KindRequest::Control(_) => None,
-        }
-    }
-
-    fn answer_short(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        request: KindRequest,
-        out: &mut Outputs,
-    ) {
+    fn answer_short(&mut self, id: RequestId, caller: &Caller, request: KindRequest) {
+        let exchange = &mut self.exchange;
+        let recorder = &mut exchange.recorder;
         let is_control = matches!(request, KindRequest::Control(_));
         let result = match request {
             KindRequest::MarkCheckpoint { mark, piece } => {
-                return self.serve_checkpoint(now, id, (mark, piece), out);
+                let served = &mut self.reads.served;
+                return served.serve(recorder.now, id, (mark, piece), exchange.out);
             }
             KindRequest::Feeds { after } => {
-                let mut status = self.feeds_page(cx, now, after);
-                status.state_hash = self.replica.state_hash();
+                let mut status = feeds_page(exchange, after);
+                status.state_hash = exchange.recorder.replica.state_hash();
                 Ok(Reply::Feeds(status))
             }
-            KindRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
-            KindRequest::History(request) => Ok(self.siblings_page(cx.state, &request)),
+            KindRequest::Drafts(request) => answer_drafts(recorder, self.rejoin, caller, request),
+            KindRequest::History(request) => {
+                Ok(siblings_page(recorder.replica, recorder.cx.state, &request))
+            }
             KindRequest::Attributions(events) => {
-                let found = cx.state.attributions.find_in_memory(&events);
+                let found = recorder.cx.state.attributions.find_in_memory(&events);
                 found.map(Reply::Attributions)
             }
-            KindRequest::SignedAttributions(wanted) => Ok(self
-                .replica
-                .signed_in_memory(&cx.state.attributions, &wanted)),
-            KindRequest::Read(read) => self.read_named_view(cx, now, caller, *read),
-            KindRequest::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
+            KindRequest::SignedAttributions(wanted) => {
+                let own = &recorder.cx.state.attributions;
+                Ok(signed_in_memory(recorder.replica, own, &wanted))
+            }
+            KindRequest::Read(read) => read_named_view(recorder, caller, *read),
+            KindRequest::Control(request) => answer_control(exchange, caller, *request),
         };
-        cx.state.tickets.answer(id, result);
+        exchange.recorder.cx.state.tickets.answer(id, result);
         if is_control {
-            self.follow_control(cx, now, out);
+            self.follower.follow(exchange);
         }
     }
 
-    fn answer_read(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        running: &Running,
-        result: Result<Computed, Refusal>,
-        out: &mut Outputs,
-    ) {
+    fn answer_read(&mut self, running: &Running, result: Result<Computed, Refusal>) {
+        let (recorder, out) = (&mut self.exchange.recorder, &mut *self.exchange.out);
+        let (replica, cx, now) = (&mut *recorder.replica, &mut *recorder.cx, recorder.now);
         let id = running.id;
         let reply = match result {
             Err(refusal) => return refuse(id, refusal, out),
@@ -210,20 +176,19 @@ impl Replicated {
                 return refuse(id, Refusal::new(RefusalKind::Unavailable, message), out);
             }
             Ok(Computed::Feeds(status, hashes)) => {
-                self.replica.reducer.return_hashes(hashes);
+                replica.reducer.return_hashes(hashes);
                 Reply::Feeds(status)
             }
             Ok(Computed::Conflicts(pages, index)) => {
-                self.replica.reducer.return_conflict_index(index);
-                return self.answer_read(cx, now, running, pages.map(Computed::Pages), out);
+                replica.reducer.return_conflict_index(index);
+                return self.answer_read(running, pages.map(Computed::Pages));
             }
             Ok(Computed::History(page)) => Reply::History(Box::new(page)),
             Ok(Computed::Attributions(found)) => Reply::Attributions(found),
             Ok(Computed::SignedAttributions(found)) => Reply::SignedAttributions(Some(found)),
             Ok(Computed::Pages(pages)) => {
-                let page = cx
-                    .reads
-                    .first_of(now, &running.caller, running.revision, pages);
+                let caller = &running.caller;
+                let page = cx.reads.first_of(now, caller, running.revision, pages);
                 Reply::Page(Box::new(page))
             }
             Ok(Computed::Checkpoint {
@@ -232,11 +197,35 @@ impl Replicated {
                 outline,
                 bytes,
             }) => {
-                self.keep_served(mark, outline, bytes);
-                return self.serve_checkpoint(now, id, (mark, piece), out);
+                self.reads.served.keep(mark, outline, bytes);
+                return self.reads.served.serve(now, id, (mark, piece), out);
             }
         };
         cx.state.tickets.answer(id, Ok(reply));
+    }
+}
+
+/// Returns the queue (lane) in which a long read waits, or `None` if the request is not a long read.
+fn lane_of(
+    reducer: &Reducer,
+    served: &ServedCheckpoint,
+    state: &State,
+    request: &KindRequest,
+) -> Option<Lane> {
+    match request {
+        KindRequest::Feeds { .. } => {
+            (reducer.unhashed_nodes() > SHORT_READ_ITEMS_MAX).then_some(Lane::Hash)
+        }
+        KindRequest::History(request) => (!request.siblings).then_some(Lane::History),
+        KindRequest::SignedAttributions(_) if !state.attributions.is_shared => None,
+        KindRequest::Attributions(_) | KindRequest::SignedAttributions(_) => {
+            (state.attributions.source.is_some()).then_some(Lane::Attributions)
+        }
+        KindRequest::Read(read) => trees::lane_of(reducer, &state.head.bag, read),
+        KindRequest::MarkCheckpoint { mark, .. } => {
+            (!served.has(*mark)).then_some(Lane::Checkpoint)
+        }
+        KindRequest::Drafts(_) | KindRequest::Control(_) => None,
     }
 }
 

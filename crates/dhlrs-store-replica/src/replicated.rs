@@ -4,90 +4,59 @@
 //! [`Replica`] is the state that is rebuilt from the log. The remaining state concerns neighbours, and is lost when the
 //! process exits.
 
+mod startup;
+pub(crate) mod status;
+mod writes;
+
+use std::collections::VecDeque;
+
 use dhlrs_clock::Time;
-use dhlrs_feed::{FeedInput, Run};
+use dhlrs_feed::{FeedInput, FeedLinkId, Run};
+use dhlrs_store_core::durable::mark_checkpoint::NextMark;
 use dhlrs_store_core::kinds::neighbours::{Met, Neighbours};
-use dhlrs_store_core::port::{Gossip, Output, Outputs};
-use dhlrs_store_core::serving::readers::Readers;
-use dhlrs_store_core::serving::reads::Reads;
+use dhlrs_store_core::port::long_read::Computed;
+use dhlrs_store_core::port::memory::MemoryPressure;
+use dhlrs_store_core::port::{Gossip, Outputs};
+use dhlrs_store_core::request::{Caller, ErrandId, KindRequest, RequestId};
 use dhlrs_store_core::state::State;
-use dhlrs_store_core::write::commit::Committer;
-use dhlrs_wire::{Problem, ProblemKind};
+use dhlrs_wire::{Answer, Problem, ProblemKind, Refusal};
 
-use crate::control::compaction::Marking;
-use crate::control::joining::{FailedJoin, Joining, Served};
-use crate::feed_closures::Ends;
-use crate::first_catch_up::Filling;
-use crate::growth::Growth;
-use crate::merge_warnings::MergeWarnings;
-use crate::merging::Incoming;
-use crate::queries::lanes::Lanes;
-use crate::queries::periods::Spans;
-use crate::rejoin::Returning;
-use crate::repeats::Repeats;
-use crate::replica::{Feeds, Replica, reduced_at};
-
-/// 365.25 days.
-const YEAR_MS: u64 = 31_557_600_000;
+use crate::control::ControlFollower;
+use crate::control::compaction::Compaction;
+use crate::control::joining::{handle_checkpoint_answer, retry_join};
+use crate::exchange::{Exchange, Inbound};
+use crate::parts::feeds::Feeds;
+use crate::queries::lanes::QueuedRequest;
+use crate::queries::{LongReads, RequestHandler};
+use crate::reapplication::process_withdrawn;
+use crate::recorder::{MergeState, Recorder, ReplicaContext};
+use crate::rejoin::Rejoin;
+use crate::replica::merging::Incoming;
+use crate::replica::{Replica, reduced_at};
+use crate::warnings::{ClockWarnings, Growth, MergeWarnings};
 
 /// The minimum interval in ms between two periodic beacons on a slow link.
 const SLOW_BEACON_MS_MIN: u64 = 12 * 3_600_000;
-
-/// The parts of a store that a replica works with.
-#[derive(Debug)]
-pub struct ReplicaContext<'a> {
-    pub state: &'a mut State,
-    pub committer: Committer<'a>,
-    pub reads: &'a mut Reads,
-    pub readers: &'a mut Readers,
-    pub neighbours: &'a Neighbours,
-}
 
 /// One process's state for a replicated store: its replica and its run-time state.
 #[derive(Debug)]
 pub struct Replicated {
     pub replica: Replica,
-    pub lanes: Lanes,
-    pub returning: Returning,
-    pub(crate) next_beacon_ms: Option<u64>,
+    pub(crate) merges: MergeState,
+    pub(crate) rejoin: Rejoin,
+    inbound: Inbound,
+    follower: ControlFollower,
+    compaction: Compaction,
+    reads: LongReads,
+    clock_warnings: ClockWarnings,
+    merge_warnings: MergeWarnings,
+    growth: Growth,
+    next_beacon_ms: Option<u64>,
     /// Monotonic time in ms of the last periodic beacon that went to slow links too.
     slow_beacon_ms: u64,
-    pub(crate) marking: Marking,
-    pub(crate) growth: Growth,
-    pub(crate) spans: Spans,
-    pub(crate) filling: Filling,
-    /// Wall-clock time in ms at which a new or restored replica started, and 0 for any other replica. `None`: the replica
-    /// has not started.
-    pub(crate) new_since_ms: Option<u64>,
-    /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: there is no such
-    /// dependency.
-    pub(crate) lost_branch_since_ms: Option<u64>,
-    /// The checkpoint of a compaction point that is being fetched. `None`: no fetch is in progress.
-    pub(crate) joining: Option<Joining>,
-    /// The last checkpoint of a compaction point that could not be fetched. `None`: no fetch needs a retry.
-    pub(crate) failed_join: Option<FailedJoin>,
-    /// Whether events were withdrawn that the replica has not processed yet ([`Replicated::follow_withdrawn`]).
-    pub(crate) has_withdrawn: bool,
-    /// Monotonic time in ms at which the store opened, and began to listen to its neighbours.
-    pub(crate) listens_since_ms: u64,
-    /// The checkpoint of a compaction point that neighbours fetch from this process. `None`: no neighbour has requested
-    /// a checkpoint recently.
-    pub(crate) served: Option<Served>,
     /// Events with future timestamps are delayed. This is the monotonic time in ms at which the next such event is due.
     /// `None`: no event is delayed.
     held_wake_ms: Option<u64>,
-    /// The number of invalid messages from neighbours.
-    pub(crate) refused_gossip: u64,
-    /// Feed closures that wait to be applied.
-    pub(crate) ends: Ends,
-    /// Whether the wall clock was trusted at the last input.
-    pub(crate) believes_clock: bool,
-    /// Whether the latest timestamp was far ahead of the wall clock at the last input.
-    pub(crate) is_dated_ahead: bool,
-    /// Whether the root-key node was waiting for `control adopt` at the last input.
-    pub(crate) awaits_adoption: bool,
-    pub(crate) merge_warnings: MergeWarnings,
-    pub(crate) repeats: Repeats,
     /// Whether a write of this process has made events.
     pub(crate) has_written: bool,
 }
@@ -96,31 +65,43 @@ impl Replicated {
     pub fn new(replica: Replica) -> Box<Self> {
         Box::new(Self {
             replica,
-            lanes: Lanes::default(),
-            returning: Returning::default(),
+            merges: MergeState::default(),
+            rejoin: Rejoin::default(),
+            inbound: Inbound::default(),
+            follower: ControlFollower::default(),
+            compaction: Compaction::default(),
+            reads: LongReads::default(),
+            clock_warnings: ClockWarnings::default(),
+            merge_warnings: MergeWarnings::default(),
+            growth: Growth::default(),
             next_beacon_ms: None,
             slow_beacon_ms: 0,
-            marking: Marking::default(),
-            growth: Growth::default(),
-            spans: Spans::default(),
-            lost_branch_since_ms: None,
-            filling: Filling::NotBegun,
-            new_since_ms: None,
-            joining: None,
-            failed_join: None,
-            has_withdrawn: false,
-            listens_since_ms: 0,
-            served: None,
             held_wake_ms: None,
-            refused_gossip: 0,
-            ends: Ends::default(),
-            believes_clock: true,
-            is_dated_ahead: false,
-            awaits_adoption: false,
-            merge_warnings: MergeWarnings::default(),
-            repeats: Repeats::default(),
             has_written: false,
         })
+    }
+
+    fn recorder<'a, 'c>(
+        &'a mut self,
+        cx: &'a mut ReplicaContext<'c>,
+        now: Time,
+    ) -> Recorder<'a, 'c> {
+        Recorder::new(&mut self.replica, &mut self.merges, cx, now)
+    }
+
+    fn requests<'a, 'c>(
+        &'a mut self,
+        cx: &'a mut ReplicaContext<'c>,
+        now: Time,
+        out: &'a mut Outputs,
+    ) -> RequestHandler<'a, 'c> {
+        let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        RequestHandler {
+            exchange: Exchange::new(recorder, &mut self.inbound, out),
+            follower: &mut self.follower,
+            rejoin: &mut self.rejoin,
+            reads: &mut self.reads,
+        }
     }
 
     /// Handles a message or link event from a neighbour. While the log is read, messages are ignored, because peers
@@ -144,7 +125,8 @@ impl Replicated {
                 None => return,
             },
             Gossip::Closed { link } => {
-                self.replica.confirmed = self.replica.confirmed_ends().collect();
+                let own = &mut self.replica.own;
+                own.confirmed = own.confirmed_ends(&self.replica.feeds).collect();
                 FeedInput::Closed { link }
             }
             Gossip::Received { link, bytes } if !cx.state.tickets.is_full() => {
@@ -159,53 +141,91 @@ impl Replicated {
         self.feed_input(cx, now, input, out);
     }
 
+    fn feed_input(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        input: FeedInput,
+        out: &mut Outputs,
+    ) {
+        let drafts = self.replica.drafts.len();
+        let is_pause_outdated = self.is_pause_outdated(cx.state);
+        let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        let mut exchange = Exchange::new(recorder, &mut self.inbound, out);
+        if is_pause_outdated {
+            _ = exchange.drive(|anti_entropy, outputs| {
+                anti_entropy.set_paused(now, !anti_entropy.is_paused(), outputs);
+                Ok(())
+            });
+        }
+        exchange.handle_inputs(VecDeque::from([input]));
+        self.follower.follow(&mut exchange);
+        let recorder = &mut exchange.recorder;
+        process_withdrawn(recorder);
+        recorder.warn_of_drafts(drafts, exchange.out);
+        self.rejoin.follow(recorder, exchange.out);
+        recorder.write_overtaken_repeats();
+        if self.next_beacon_ms.is_none() {
+            self.next_beacon_ms = Some(self.beacon_after_ms(now));
+        }
+    }
+
+    /// Whether the intake of events must pause or resume. It pauses while the process is full or about to stop.
+    fn is_pause_outdated(&self, state: &State) -> bool {
+        matches!(&self.replica.feeds, Feeds::Gossiping(anti_entropy) if anti_entropy.is_paused() != self.must_pause(state))
+    }
+
+    fn must_pause(&self, state: &State) -> bool {
+        // A compaction needs the acknowledgement of each writer, which follows that writer's other events. Replicas that
+        // become full together would wait for each other, so these events may use the headroom.
+        let awaits_compaction = || self.can_compact() && self.replica.reducer.wants_mark();
+        state.is_leaving
+            || state.memory.pressure == MemoryPressure::Full
+                && (state.memory.is_exhausted || !awaits_compaction())
+    }
+
     /// Passes on the link properties that are not part of the link's options.
-    pub fn note_link(&mut self, now: Time, link: dhlrs_feed::FeedLinkId, met: &Met) {
-        let Some(machine) = self.replica.machine_mut() else {
+    pub fn note_link(&mut self, now: Time, link: FeedLinkId, met: &Met) {
+        let Some(anti_entropy) = self.replica.feeds.anti_entropy_mut() else {
             return;
         };
         if met.is_slow {
-            machine.set_slow(now, link);
+            anti_entropy.set_slow(now, link);
         }
         self.limit_link(link, met);
     }
 
     /// Events cannot be filtered individually. A neighbour whose key may write only certain paths is therefore treated
     /// as read-only, unless its grant confines it to those paths.
-    pub fn limit_link(&mut self, link: dhlrs_feed::FeedLinkId, met: &Met) {
+    pub fn limit_link(&mut self, link: FeedLinkId, met: &Met) {
         let Some(paths) = &met.writable else {
             return;
         };
         let key = &met.neighbour.key;
+        let (grants, feeds) = (&self.replica.grants, &self.replica.feeds);
         // A feed without rights must still acknowledge compaction points.
-        let is_empty = self
-            .replica
-            .grant_of(key)
-            .is_some_and(|grant| grant.is_empty());
-        let only_reads = !is_empty && !self.replica.is_granted_within(key, paths);
-        if let Some(machine) = self.replica.machine_mut() {
-            machine.set_reader(link, only_reads);
+        let is_empty = grants.of(feeds, key).is_some_and(|grant| grant.is_empty());
+        let only_reads = !is_empty && !grants.is_within(feeds, key, paths);
+        if let Some(anti_entropy) = self.replica.feeds.anti_entropy_mut() {
+            anti_entropy.set_reader(link, only_reads);
         }
     }
 
-    pub fn has_dropped_events(&mut self, link: dhlrs_feed::FeedLinkId) -> bool {
-        self.replica
-            .machine_mut()
-            .is_some_and(|machine| machine.has_dropped_events(link))
+    pub fn has_dropped_events(&mut self, link: FeedLinkId) -> bool {
+        let anti_entropy = self.replica.feeds.anti_entropy_mut();
+        anti_entropy.is_some_and(|anti_entropy| anti_entropy.has_dropped_events(link))
     }
 
     pub fn link_problems(&mut self, neighbours: &Neighbours) -> Vec<Problem> {
-        let readers = neighbours
-            .iter()
-            .filter(|(link, _)| self.has_dropped_events(**link));
-        readers
-            .map(|(_, met)| Problem::new(ProblemKind::EventsRefused, met.dropped_events()))
-            .collect()
+        let links = neighbours.iter();
+        let readers = links.filter(|(link, _)| self.has_dropped_events(**link));
+        let messages = readers.map(|(_, met)| met.dropped_events());
+        Vec::from_iter(messages.map(|message| Problem::new(ProblemKind::EventsRefused, message)))
     }
 
-    pub fn postpone_retry(&mut self, link: dhlrs_feed::FeedLinkId, until: Time) {
-        if let Some(machine) = self.replica.machine_mut() {
-            machine.postpone_retry(link, until);
+    pub fn postpone_retry(&mut self, link: FeedLinkId, until: Time) {
+        if let Some(anti_entropy) = self.replica.feeds.anti_entropy_mut() {
+            anti_entropy.postpone_retry(link, until);
         }
     }
 
@@ -219,7 +239,7 @@ impl Replicated {
     ) {
         for run in runs {
             // A signed batch of events is not sent if it was invalidated before it reached the disk.
-            if self.replica.has_run(&run) {
+            if self.replica.runs.contains(&run) {
                 self.feed_input(cx, now, FeedInput::Own(run), out);
             }
         }
@@ -230,10 +250,12 @@ impl Replicated {
             return;
         }
         self.feed_input(cx, now, FeedInput::Tick, out);
-        self.apply_due_ends(cx, now);
-        self.look_for_mark(cx, now, out);
-        self.forget_served(now);
-        self.join_again(cx, now, out);
+        let mut recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        self.inbound.closures.apply_due(&mut recorder);
+        let mut exchange = Exchange::new(recorder, &mut self.inbound, out);
+        self.compaction.check(&mut exchange, &mut self.follower);
+        self.reads.served.expire(now);
+        retry_join(&mut exchange);
         // After a large write, start the disk write before freeing unused memory. The next tick is due at once, and
         // frees the memory while the disk works.
         if !(cx.state.tickets.is_due() && self.replica.reducer.has_grown()) {
@@ -242,10 +264,10 @@ impl Replicated {
         if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
             // The next beacon does not depend on answers to this beacon.
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
-            let Some(machine) = self.replica.machine_mut() else {
+            let Some(anti_entropy) = self.replica.feeds.anti_entropy_mut() else {
                 return;
             };
-            let beacon = machine.beacon_to_all();
+            let beacon = anti_entropy.beacon_to_all();
             let is_for_all = now.monotonic_ms >= self.slow_beacon_ms + SLOW_BEACON_MS_MIN;
             if is_for_all {
                 self.slow_beacon_ms = now.monotonic_ms;
@@ -255,62 +277,38 @@ impl Replicated {
             }
         }
         if (self.held_until_ms(now)).is_some_and(|at| at <= now.monotonic_ms) {
-            self.reduce(cx, now, Vec::new(), Incoming::default());
+            let mut recorder = self.recorder(cx, now);
+            recorder.apply_merged(Vec::new(), Incoming::default());
         }
     }
 
-    pub(crate) fn beacon_after_ms(&self, now: Time) -> u64 {
+    fn beacon_after_ms(&self, now: Time) -> u64 {
         let interval_ms = self.replica.replication.gossip_interval_ms;
         now.monotonic_ms.saturating_add(interval_ms)
     }
 
     /// Events with future timestamps are delayed. Returns the monotonic time in ms at which the first such event may be
     /// applied to the tree. `None`: no event is delayed.
-    pub(crate) fn held_until_ms(&self, now: Time) -> Option<u64> {
+    fn held_until_ms(&self, now: Time) -> Option<u64> {
         let held_ms = self.replica.reducer.held_until_ms()?;
         let wait_ms = held_ms.saturating_sub(reduced_at(now));
         Some(now.monotonic_ms.saturating_add(wait_ms))
     }
 
-    /// Warns whenever the store starts to ignore the wall clock, or timestamps move far ahead of the wall clock.
-    pub fn check_clock(&mut self, now: Time, out: &mut Outputs) {
-        let clock = &mut self.replica.clock;
-        clock.note_reading(now.wall_ms);
-        let believed = std::mem::replace(&mut self.believes_clock, clock.believes(now));
-        if believed && !self.believes_clock {
-            let ahead_ms = now.wall_ms.saturating_sub(clock.known_ms().unwrap_or(0));
-            out.push(Output::Warning(format!(
-                "this node's clock is not trusted: it is {} years ahead of the latest time that the store knows. \
-                 New changes get timestamps that continue from that time until the clock is corrected",
-                ahead_ms / YEAR_MS
-            )));
-        }
-        let ahead_years = clock.last().wall_ms().saturating_sub(now.wall_ms) / YEAR_MS;
-        if !std::mem::replace(&mut self.is_dated_ahead, ahead_years > 0) && ahead_years > 0 {
-            out.push(Output::Warning(format!(
-                "the latest change is dated {ahead_years} years ahead of this node's clock, and new changes \
-                 continue from that date: check the clocks of this node and of the other writers"
-            )));
-        }
-    }
-
-    pub fn warn_of_growth(&mut self, out: &mut Outputs) {
-        out.extend(self.growth.check(&self.replica).map(Output::Warning));
-    }
-
     pub fn note_time(&mut self, now: Time) {
         self.held_wake_ms = self.held_until_ms(now);
-        self.resume_looks(now);
+        self.compaction.resume_checks(&self.replica.reducer, now);
     }
 
     pub fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
         if !state.is_open() {
             return None;
         }
-        let own = self.replica.own.as_ref().filter(|_| !state.config.logged);
+        let own = self.replica.own.current.as_ref();
+        let own = own.filter(|_| !state.config.logged);
         let seal = own.and_then(|own| own.writer.due());
         let gossip = match &self.replica.feeds {
-            Feeds::Gossiping(machine) => machine.wake_at(),
+            Feeds::Gossiping(anti_entropy) => anti_entropy.wake_at(),
             Feeds::Reading(_) => None,
         };
         let times = [seal, gossip].into_iter().flatten();
@@ -321,10 +319,77 @@ impl Replicated {
             .chain(self.replica.reducer.has_grown().then_some(0))
             .chain(self.is_pause_outdated(state).then_some(0))
             .chain(self.held_wake_ms)
-            .chain(self.return_wake_ms(state))
-            .chain(self.ends.wake_ms())
-            .chain(self.marking.next_look_ms)
-            .chain(self.failed_join.as_ref().and_then(|failed| failed.again_ms))
+            .chain(self.rejoin.wake_ms(&self.replica, state))
+            .chain(self.inbound.closures.wake_ms())
+            .chain(self.compaction.next_check_ms)
+            .chain(self.inbound.join.wake_ms())
             .min()
+    }
+
+    /// Answers a request. The answer is held until its commit group is durable, because it may contain data that is not
+    /// on disk yet.
+    pub fn ask(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        request: KindRequest,
+        out: &mut Outputs,
+    ) {
+        let attributions = &mut cx.state.attributions;
+        if let KindRequest::SignedAttributions(_) = request {
+            let is_inviter = caller.neighbour.is_some() && caller.neighbour == attributions.inviter;
+            attributions.is_shared |= caller.is_neighbour && is_inviter;
+        }
+        let queued = QueuedRequest {
+            id,
+            caller: caller.clone(),
+            request,
+        };
+        self.requests(cx, now, out).execute(queued);
+    }
+
+    pub fn finish_read(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        id: RequestId,
+        result: Result<Computed, Refusal>,
+        out: &mut Outputs,
+    ) {
+        self.requests(cx, now, out).finish_read(id, result);
+    }
+
+    pub fn cancel_read(&mut self, id: RequestId) {
+        self.reads.lanes.cancel(id);
+    }
+
+    /// Handles the answer to a request for a checkpoint.
+    pub fn joining_answered(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        errand: ErrandId,
+        result: &Answer,
+        out: &mut Outputs,
+    ) {
+        let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        let mut exchange = Exchange::new(recorder, &mut self.inbound, out);
+        handle_checkpoint_answer(&mut exchange, &mut self.follower, errand, result);
+    }
+
+    /// Writes a compaction point after its trial compaction has finished.
+    pub fn write_mark(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        mark: Box<NextMark>,
+        out: &mut Outputs,
+    ) {
+        let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        let mut exchange = Exchange::new(recorder, &mut self.inbound, out);
+        self.compaction
+            .finish_trial(&mut exchange, &mut self.follower, mark);
     }
 }

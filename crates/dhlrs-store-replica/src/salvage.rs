@@ -9,8 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_feed::{
-    CloseProof, ControlLog, EventId, FeedEnd, FeedId, FeedLimits, FeedSet, OwnRecord, Run,
-    RunLimits, RunWriter, SignedRecord, StoreId,
+    CloseProof, EventId, FeedEnd, FeedId, FeedLimits, OwnRecord, Run, RunLimits, RunWriter,
+    SignedRecord, StoreId,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_store_core::config::Replication;
@@ -21,8 +21,10 @@ use dhlrs_store_core::durable::replica::{LocalFact, ReplicaHead, ReplicaPart};
 use dhlrs_store_core::durable::stored_run::StoredRun;
 use dhlrs_wire::{DraftCause, Incarnation};
 
-use crate::drafts::drafts_of;
-use crate::replica::{OwnFeed, Replica};
+use crate::parts::drafts::drafts_of;
+use crate::parts::feeds::empty_set;
+use crate::parts::own_feeds::OwnFeed;
+use crate::replica::Replica;
 
 /// A log record is closed once it contains this many bytes of event batches. The last batch may exceed this size.
 const RECORD_RUNS_BYTES: usize = 1 << 20;
@@ -83,10 +85,10 @@ impl Salvage {
             author: replica.key(),
             is_replica: true,
             now_ms: replica.reducer.greatest_stamp().wall_ms(),
-            own: replica.own,
-            runs: replica.runs,
+            own: replica.own.current,
+            runs: replica.runs.by_feed,
             proofs: replica.feeds.set().proofs().cloned().collect(),
-            drafts: replica.drafts,
+            drafts: replica.drafts.pending,
             ..Self::new(replica.id, replica.replication)
         }
     }
@@ -131,7 +133,7 @@ impl Salvage {
         self.is_replica = true;
         self.has_image = true;
         self.root = head.root;
-        self.own = OwnFeed::of_image(&head, self.id, self.author);
+        self.own = OwnFeed::of_image(head, self.id, self.author);
         let own = self.own.as_ref().map(|own| &own.writer);
         self.last_own = own.map(|writer| (*writer.feed(), Some(writer.head())));
     }
@@ -150,19 +152,19 @@ impl Salvage {
     /// Adds a record of the log. Records before it may be missing. `is_covered` tells whether the checkpoint that was read
     /// covers the record.
     pub fn record(&mut self, bytes: &[u8], is_covered: bool) {
-        let is_told = is_covered && self.has_image;
+        let is_in_image = is_covered && self.has_image;
         match Record::decode(bytes) {
             Ok(Record::Replica { root, .. }) => {
                 self.is_replica = true;
                 self.root = root;
             }
-            Ok(Record::Own(change) | Record::Replacing(change, _)) if !is_told => {
+            Ok(Record::Own(change) | Record::Replacing(change, _)) if !is_in_image => {
                 self.own_change(*change)
             }
-            Ok(Record::Sealed(record)) if !is_told => self.seal(&record),
-            Ok(Record::Fact(LocalFact::Author(key))) if !is_told => self.author = key,
-            Ok(Record::DraftsDropped) if !is_told => self.drafts.clear(),
-            Ok(Record::Merged { now_ms, parts, .. }) => self.merged(now_ms, parts, is_told),
+            Ok(Record::Sealed(record)) if !is_in_image => self.seal(&record),
+            Ok(Record::Fact(LocalFact::Author(key))) if !is_in_image => self.author = key,
+            Ok(Record::DraftsDropped) if !is_in_image => self.drafts.clear(),
+            Ok(Record::Merged { now_ms, parts, .. }) => self.merged(now_ms, parts, is_in_image),
             _ => {}
         }
     }
@@ -175,11 +177,8 @@ impl Salvage {
             self.leave();
             self.last_own = Some((feed, None));
             self.behind = None;
-            self.own = Some(OwnFeed::new(RunWriter::new(
-                self.id,
-                feed,
-                RunLimits::default(),
-            )));
+            let writer = RunWriter::new(self.id, feed, RunLimits::default());
+            self.own = Some(OwnFeed::new(writer));
         }
         for id in &change.applies {
             self.drafts.remove(id);
@@ -250,12 +249,8 @@ impl Salvage {
     fn leave(&mut self) {
         if let Some(own) = self.own.take() {
             let feed = *own.writer.feed();
-            self.drafts.extend(drafts_of(
-                &feed,
-                DraftCause::Restored,
-                None,
-                &own.unsigned(self.id),
-            ));
+            let drafts = drafts_of(&feed, DraftCause::Restored, None, &own.unsigned(self.id));
+            self.drafts.extend(drafts);
         }
     }
 
@@ -280,7 +275,7 @@ impl Salvage {
         runs.insert(run.claim().header.first - 1, StoredRun::of(run));
     }
 
-    fn merged(&mut self, now_ms: u64, parts: Vec<Merged>, is_told: bool) {
+    fn merged(&mut self, now_ms: u64, parts: Vec<Merged>, is_in_image: bool) {
         self.is_replica = true;
         self.now_ms = self.now_ms.max(now_ms);
         for part in parts {
@@ -302,7 +297,7 @@ impl Salvage {
                     self.drafts.insert(id, *draft);
                 }
                 Merged::DraftsArrived(ids) => ids.iter().for_each(|id| _ = self.drafts.remove(id)),
-                Merged::Left(_) if is_told => {}
+                Merged::Left(_) if is_in_image => {}
                 Merged::Left(left) => self.left(left),
                 Merged::Control { bytes, is_own } => {
                     if let Ok(record) = SignedRecord::decode(&bytes) {
@@ -346,10 +341,7 @@ impl Salvage {
             authors_max: usize::MAX,
             ..self.replication.limits
         };
-        let mut set = match self.root {
-            Some(root) => FeedSet::with_root(ControlLog::new(self.id, root), limits),
-            None => FeedSet::new(self.id, limits),
-        };
+        let mut set = empty_set(self.id, self.root, limits);
         let verifier = &*self.replication.keys.verifier;
         for (record, is_own) in self.records.into_values() {
             // Stop at a gap, or at a compaction point whose earlier history was not kept. Other replicas resend the

@@ -1,13 +1,13 @@
 //! Read access to a replica, for drivers: its feeds, its control log and its grants.
 
-pub(crate) mod drafts;
+mod drafts;
 pub(crate) mod peers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{
-    ControlLog, ControlRecord, FeedEnd, FeedId, FeedSet, FeedState, SignedRecord, TopicReplica,
+    ControlLog, ControlRecord, FeedEnd, FeedId, FeedState, SignedRecord, TopicReplica,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::Stored;
@@ -16,6 +16,8 @@ use dhlrs_store_core::kinds::neighbours::Neighbours;
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::attribution_files::ReplicaAttributions;
 
+use crate::parts::feeds::empty_set;
+use crate::queries::attributions::attributions;
 use crate::replica::Replica;
 use crate::replicated::Replicated;
 
@@ -61,11 +63,7 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn topic_replica(self, now: Time) -> Option<TopicReplica> {
         let replica = self.replica()?;
-        let limits = replica.replication.limits;
-        let set = match replica.feeds.set().control() {
-            Some(log) => FeedSet::with_root(ControlLog::new(replica.id, *log.root()), limits),
-            None => FeedSet::new(replica.id, limits),
-        };
+        let set = empty_set(replica.id, replica.feeds.root(), replica.replication.limits);
         let verifier = Box::new(replica.replication.keys.verifier.clone());
         Some(TopicReplica::new(set, verifier, now))
     }
@@ -73,10 +71,7 @@ impl<'a> ReplicaView<'a> {
     /// Whether this process compacts the store's history. If so, it may drop the compacted history from a topic.
     #[must_use]
     pub fn compacts(self) -> bool {
-        let replica = self.replica();
-        let log = replica.and_then(|replica| replica.feeds.set().control());
-        log.is_some_and(ControlLog::may_append)
-            && replica.is_some_and(|replica| replica.replication.keeper.is_some())
+        self.has_root_key() && self.control_log().is_some_and(ControlLog::may_append)
     }
 
     /// Returns a compaction point and the bytes of its checkpoint. `None`: this replica does not have the checkpoint.
@@ -84,8 +79,8 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn checkpoint_of(self, mark: u64) -> Option<(SignedRecord, Vec<u8>)> {
         let replica = self.replica()?;
-        let record = replica.feeds.set().control()?.record(mark)?.clone();
-        Some((record, replica.checkpoint_of(mark)?))
+        let record = replica.feeds.control()?.record(mark)?.clone();
+        Some((record, replica.ledger().checkpoint_of(mark)?))
     }
 
     /// Returns the feeds that have ended, with the sequence number of the last event of each. Empty for an owned store.
@@ -97,38 +92,35 @@ impl<'a> ReplicaView<'a> {
     /// Returns the control log. `None`: the store has no root key.
     #[must_use]
     pub fn control_log(self) -> Option<&'a ControlLog> {
-        self.replica()?.feeds.set().control()
+        self.replica()?.feeds.control()
     }
 
     /// Whether the root-key node knows this key as that of a browser.
     #[must_use]
-    pub fn is_browser(self, key: &dhlrs_identity::PublicKey) -> bool {
+    pub fn is_browser(self, key: &PublicKey) -> bool {
         let replica = self.replica();
         replica.is_some_and(|own| own.facts.browsers.contains(key))
     }
 
     /// Whether the store's root key has revoked this key, as far as this replica knows.
     #[must_use]
-    pub fn is_revoked(self, key: &dhlrs_identity::PublicKey) -> bool {
-        self.replica().is_some_and(|own| own.is_revoked(key))
+    pub fn is_revoked(self, key: &PublicKey) -> bool {
+        self.replica().is_some_and(|own| own.feeds.is_revoked(key))
     }
 
     /// Returns the present grant of this key, with the rest of its quota. `None`: the key never had a grant, is revoked,
     /// or has a new grant that this replica does not know yet.
     #[must_use]
-    pub fn grant_of(self, key: &dhlrs_identity::PublicKey) -> Option<dhlrs_feed::Capability> {
-        self.replica()?.grant_of(key)
+    pub fn grant_of(self, key: &PublicKey) -> Option<dhlrs_feed::Capability> {
+        let replica = self.replica()?;
+        replica.grants.of(&replica.feeds, key)
     }
 
     /// Whether the newest grant of this key covers nothing outside of these paths.
     #[must_use]
-    pub fn is_granted_within(
-        self,
-        key: &dhlrs_identity::PublicKey,
-        paths: &[dhlrs_path::Path<'_>],
-    ) -> bool {
+    pub fn is_granted_within(self, key: &PublicKey, paths: &[dhlrs_path::Path<'_>]) -> bool {
         self.replica()
-            .is_some_and(|own| own.is_granted_within(key, paths))
+            .is_some_and(|own| own.grants.is_within(&own.feeds, key, paths))
     }
 
     /// Returns the sequence number of the newest control record that was applied. 0: no record was applied, or the
@@ -146,11 +138,11 @@ impl<'a> ReplicaView<'a> {
     pub fn agrees_with_mark(self) -> Option<(u64, bool)> {
         let replica = self.replica()?;
         let mark = replica.reducer.mark();
-        let record = replica.feeds.set().control()?.record(mark)?;
+        let record = replica.feeds.control()?.record(mark)?;
         let ControlRecord::Mark { hash, .. } = record.record() else {
             return None;
         };
-        let own = outline(&replica.checkpoint_of(mark)?)?;
+        let own = outline(&replica.ledger().checkpoint_of(mark)?)?;
         Some((mark, own.hash().as_bytes() == hash))
     }
 
@@ -159,7 +151,7 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn run_bytes(self) -> u64 {
         let replica = self.replica();
-        replica.map_or(0, |replica| replica.run_bytes as u64)
+        replica.map_or(0, |replica| replica.runs.bytes as u64)
     }
 
     /// Returns the end up to which each feed was applied to the tree. These are the events that
@@ -179,7 +171,7 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn awaits_feed(self) -> bool {
         self.replica()
-            .is_some_and(|own| own.awaits_feed().is_some())
+            .is_some_and(|own| own.membership().awaits_feed().is_some())
     }
 
     #[must_use]
@@ -194,29 +186,23 @@ impl<'a> ReplicaView<'a> {
         let Some(replica) = self.replica().filter(|own| own.reducer.wants_mark()) else {
             return Vec::new();
         };
-        let awaited = replica
-            .governed()
-            .map(|(_, log, _)| replica.awaited(&replica.mark_ends(log)));
+        let ledger = replica.ledger();
+        let log = ledger.writable_log();
+        let awaited = log.map(|(_, log, _)| ledger.blocking_feeds(&ledger.compaction_ends(log)));
         let authors = BTreeSet::from_iter(awaited.iter().flatten().map(|feed| feed.author));
-        Vec::from_iter(
-            authors
-                .into_iter()
-                .filter(|author| *author != replica.key()),
-        )
+        Vec::from_iter(authors.into_iter().filter(|author| *author != ledger.key))
     }
 
     /// Whether a replica accepts writes now, at least as drafts.
     #[must_use]
     pub fn accepts_writes(self) -> bool {
         let state = self.state;
-        self.replica()
-            .filter(|_| state.is_open())
-            .is_some_and(|replica| {
-                state.saves_drafts && self.awaits_feed()
-                    || replica
-                        .may_write(&state.config.name, &state.head.bag, &[])
-                        .is_ok()
-            })
+        let Some(replica) = self.replica().filter(|_| state.is_open()) else {
+            return false;
+        };
+        let membership = replica.membership();
+        state.saves_drafts && self.awaits_feed()
+            || (membership.may_write(&state.config.name, &state.head.bag, &[])).is_ok()
     }
 
     /// Whether this replica collects the attributions of other authors.
@@ -237,9 +223,7 @@ impl<'a> ReplicaView<'a> {
             *last = replica.reducer.reduced_of(feed).0.to_bits().max(*last);
         }
         newest.remove(&replica.key());
-        Some((
-            replica.attributions(self.state.attributions.source.clone()?),
-            newest,
-        ))
+        let source = self.state.attributions.source.clone()?;
+        Some((attributions(replica, source), newest))
     }
 }

@@ -311,7 +311,7 @@ impl Kind {
     pub(crate) fn history(&self) -> (u64, usize) {
         match self {
             #[cfg(feature = "replicated")]
-            Self::Replicated(own) => (own.replica.reducer.mark(), own.replica.run_bytes),
+            Self::Replicated(own) => (own.replica.reducer().mark(), own.replica.run_bytes()),
             _ => (0, 0),
         }
     }

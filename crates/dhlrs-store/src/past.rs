@@ -116,8 +116,8 @@ impl PastReader {
         let (concurrent_hashes, overruled_hashes) = match &self.state.kind {
             #[cfg(feature = "replicated")]
             Kind::Replicated(own) => (
-                own.replica.reducer.concurrent_hashes(),
-                own.replica.reducer.overruled_hashes(),
+                own.replica.reducer().concurrent_hashes(),
+                own.replica.reducer().overruled_hashes(),
             ),
             _ => Default::default(),
         };
@@ -158,7 +158,7 @@ impl PastReader {
         let mut state = State::new(self.config);
         state.head = self.state.head;
         state.kept_log = Some(log);
-        Ok(Some(PastEvents::new(own, state, attributions)))
+        Ok(Some(PastEvents::new(own.replica, state, attributions)))
     }
 
     /// Applies all input received so far to the state.

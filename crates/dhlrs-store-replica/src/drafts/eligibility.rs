@@ -10,13 +10,13 @@ use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
 use dhlrs_store_core::durable::draft::{Draft, DraftId};
 use dhlrs_wire::DraftCause;
 
-use crate::drafts::returned::op_of;
 use crate::drafts::withdrawn::Withdrawn;
-use crate::queries::event_row::path_of;
+use crate::event_row::path_of;
+use crate::parts::drafts::op_of;
 use crate::replica::Replica;
 
 /// Compares drafts with the valid events. The drafts must be sorted by feed and number.
-struct Scales<'a> {
+struct DraftValidator<'a> {
     replica: &'a Replica,
     bag: &'a Bag,
     withdrawn: Withdrawn<'a>,
@@ -35,13 +35,13 @@ struct Scales<'a> {
     held_back: BTreeSet<NodeId>,
 }
 
-impl Scales<'_> {
+impl DraftValidator<'_> {
     /// Adds a draft's causal history: the events that its author knew when writing the draft.
     fn learn(&mut self, (feed, seq): DraftId, draft: &Draft) {
         let reducer = &self.replica.reducer;
         // In a store with a root key, another branch may become valid after a feed was abandoned. The author had not
         // seen that branch.
-        let is_left = draft.why != DraftCause::LostBranch && self.replica.wrote(&(feed, seq));
+        let is_left = draft.why != DraftCause::LostBranch && self.replica.own.wrote(&(feed, seq));
         let left_at = draft.follows().or(is_left.then_some(0));
         let left_at = left_at.filter(|_| self.replica.is_rooted());
         if self.feed.replace(feed) != Some(feed) {
@@ -96,10 +96,8 @@ impl Scales<'_> {
                 match changed {
                     Some(changed) => {
                         let path = path_of(self.bag, op.node());
-                        Some(format!(
-                            "{path} was changed since, by {}",
-                            changed.dot.feed.author
-                        ))
+                        let author = changed.dot.feed.author;
+                        Some(format!("{path} was changed since, by {author}"))
                     }
                     None => self.compacted(event, op),
                 }
@@ -118,22 +116,23 @@ impl Scales<'_> {
     /// Otherwise returns `None`.
     fn compacted(&self, event: &Event, op: &TreeOp) -> Option<String> {
         // A share has no Create event, and exists only as long as its bag node does.
-        let place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
+        let target = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
         let reducer = &self.replica.reducer;
         let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
-        let is_lost = |mut place: &HomePath| {
-            while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
-                place = around;
+        let is_lost = |mut target: &HomePath| {
+            while let (true, Some((around, _))) = (self.made.contains(&target.id()), target.home())
+            {
+                target = around;
             }
             // Compaction keeps a removed bag node if it was moved, has a marker, or has received a moved bag node.
             let removes = matches!(op, TreeOp::Remove { .. } | TreeOp::Clear { .. });
-            reducer.home(place.id()).is_none()
+            reducer.home(target.id()).is_none()
                 || !removes
-                    && !place.is_root()
-                    && reducer.is_gone_but_for_moves(place.id(), is_known)
+                    && !target.is_root()
+                    && reducer.is_gone_but_for_moves(target.id(), is_known)
         };
         let is_compacted = event.control < reducer.mark()
-            && (is_lost(place) || matches!(op, TreeOp::Move { parent, .. } if is_lost(parent)));
+            && (is_lost(target) || matches!(op, TreeOp::Move { parent, .. } if is_lost(parent)));
         is_compacted.then(|| {
             let path = path_of(self.bag, op.node());
             format!("the history of {path} was compacted: it may have been changed or removed")
@@ -141,120 +140,87 @@ impl Scales<'_> {
     }
 }
 
-impl Replica {
-    /// For each chosen draft, returns why it cannot be reapplied, or `None` if it can be.
-    pub(crate) fn weigh(
-        &self,
-        bag: &Bag,
-        chooses: impl Fn(&DraftId) -> bool,
-    ) -> Vec<(DraftId, Option<String>)> {
-        let certain = self.drafts.values().filter(|draft| !draft.is_uncertain());
-        let events = certain.flat_map(|draft| &draft.events);
-        let parts = events.filter_map(op_of).flat_map(TreeOp::parts);
-        let made = parts.filter_map(|part| match &*part {
-            TreeOp::Create { node, .. } => Some(node.id()),
-            _ => None,
-        });
-        let mut scales = Scales {
-            replica: self,
-            bag,
-            withdrawn: self.withdrawn(),
-            emitted: self.emitted(),
-            made: made.collect(),
-            feed: None,
-            known: VersionVector::new(),
-            below: BTreeMap::new(),
-            held_back: BTreeSet::new(),
-        };
-        let mut weighed = Vec::new();
-        for (id, draft) in &self.drafts {
-            scales.learn(*id, draft);
-            if chooses(id) {
-                let obstacle = if draft.is_returned() {
-                    Some(
-                        "this write comes from the old replica, and may undo a later write"
-                            .to_owned(),
-                    )
-                } else if draft.is_uncertain() {
-                    Some("this write may already be part of the compacted history".to_owned())
-                } else {
-                    draft.events.iter().find_map(|event| scales.obstacle(event))
-                };
-                if obstacle.is_some() {
-                    (scales.held_back).extend(draft.events.iter().filter_map(added_to));
-                }
-                weighed.push((*id, obstacle));
-            }
-        }
-        weighed
-    }
-
-    /// Drops drafts whose events turned out to be valid, because other replicas had them. Also drops other authors'
-    /// drafts that a later write has superseded, usually the author's own copy. `keeps_others` is set while those
-    /// drafts are still needed to recognise copies.
-    pub(crate) fn drop_overtaken(&mut self, bag: &Bag, keeps_others: bool) {
-        let reducer = &self.reducer;
-        self.drafts.retain(|(feed, seq), draft| {
-            let mut stored = reducer.events_of(feed, seq - 1);
-            // A draft that was read after a gap in the log may have another event id. So timestamps and contents are
-            // compared.
-            let counts = |own: Stored<'_>| {
+/// For each chosen draft, returns why it cannot be reapplied, or `None` if it can be.
+pub(crate) fn find_obstacles(
+    replica: &Replica,
+    bag: &Bag,
+    chooses: impl Fn(&DraftId) -> bool,
+) -> Vec<(DraftId, Option<String>)> {
+    let drafts = &replica.drafts.pending;
+    let certain = drafts.values().filter(|draft| !draft.is_uncertain());
+    let events = certain.flat_map(|draft| &draft.events);
+    let parts = events.filter_map(op_of).flat_map(TreeOp::parts);
+    let made = parts.filter_map(|part| match &*part {
+        TreeOp::Create { node, .. } => Some(node.id()),
+        _ => None,
+    });
+    let mut validator = DraftValidator {
+        replica,
+        bag,
+        withdrawn: Withdrawn::of(replica),
+        emitted: replica.drafts.valid_emitted(&replica.reducer),
+        made: made.collect(),
+        feed: None,
+        known: VersionVector::new(),
+        below: BTreeMap::new(),
+        held_back: BTreeSet::new(),
+    };
+    let mut obstacles = Vec::new();
+    for (id, draft) in drafts {
+        validator.learn(*id, draft);
+        if chooses(id) {
+            let obstacle = if draft.is_returned() {
+                Some("this write comes from the old replica, and may undo a later write".to_owned())
+            } else if draft.is_uncertain() {
+                Some("this write may already be part of the compacted history".to_owned())
+            } else {
                 let mut events = draft.events.iter();
-                let is_same = |event: &Event| {
-                    (event.stamp, &event.payload) == (own.event.stamp, &own.event.payload)
-                };
-                own.verdict == Verdict::Counts && events.next().is_some_and(is_same)
+                events.find_map(|event| validator.obstacle(event))
             };
-            !stored.next().is_some_and(counts)
-        });
-        let key = self.key();
-        let is_of_other = |id: &DraftId| {
-            id.0.author != key
-                && self
-                    .drafts
-                    .get(id)
-                    .is_some_and(|draft| !draft.is_returned())
-        };
-        if keeps_others || !self.drafts.keys().any(is_of_other) {
-            return;
-        }
-        let weighed = self.weigh(bag, is_of_other);
-        for (id, changed) in weighed {
-            if changed.is_some() {
-                self.drafts.remove(&id);
+            if obstacle.is_some() {
+                (validator.held_back).extend(draft.events.iter().filter_map(added_to));
             }
+            obstacles.push((*id, obstacle));
         }
     }
+    obstacles
+}
 
-    /// Returns the valid non-tree events. Empty if no draft has such events.
-    pub(super) fn emitted(&self) -> BTreeMap<(&str, &[u8]), Vec<Logged>> {
-        let mut emitted: BTreeMap<_, Vec<Logged>> = BTreeMap::new();
-        let mut events = self.drafts.values().flat_map(|draft| &draft.events);
-        if events.any(|event| matches!(event.payload, Payload::Other { .. })) {
-            let feeds: Vec<FeedId> = self.reducer.frontier().into_keys().collect();
-            for stored in feeds
-                .iter()
-                .flat_map(|feed| self.reducer.events_of(feed, 0))
-            {
-                if let (Verdict::Counts, Payload::Other { kind, bytes }) =
-                    (stored.verdict, &stored.event.payload)
-                {
-                    let same = emitted
-                        .entry((kind.as_str(), bytes.as_slice()))
-                        .or_default();
-                    same.push(Logged::of(stored.event));
-                }
-            }
+/// Drops drafts whose events turned out to be valid, because other replicas had them. Also drops other authors'
+/// drafts that a later write has superseded, usually the author's own copy. `keeps_others` is set while those
+/// drafts are still needed to recognise copies.
+pub(crate) fn drop_overtaken(replica: &mut Replica, bag: &Bag, keeps_others: bool) {
+    let reducer = &replica.reducer;
+    replica.drafts.pending.retain(|(feed, seq), draft| {
+        let mut stored = reducer.events_of(feed, seq - 1);
+        // A draft that was read after a gap in the log may have another event id. So timestamps and contents are
+        // compared.
+        let counts = |own: Stored<'_>| {
+            let mut events = draft.events.iter();
+            let is_same = |event: &Event| {
+                (event.stamp, &event.payload) == (own.event.stamp, &own.event.payload)
+            };
+            own.verdict == Verdict::Counts && events.next().is_some_and(is_same)
+        };
+        !stored.next().is_some_and(counts)
+    });
+    let key = replica.key();
+    let drafts = &replica.drafts.pending;
+    let is_of_other =
+        |id: &DraftId| id.0.author != key && drafts.get(id).is_some_and(|own| !own.is_returned());
+    if keeps_others || !drafts.keys().any(is_of_other) {
+        return;
+    }
+    for (id, changed) in find_obstacles(replica, bag, is_of_other) {
+        if changed.is_some() {
+            replica.drafts.pending.remove(&id);
         }
-        emitted
     }
 }
 
 /// Returns the share of a counter that an add writes. `None`: the event is not an add.
 pub(super) fn added_to(event: &Event) -> Option<NodeId> {
-    let Payload::Tree(op) = &event.payload else {
-        return None;
-    };
+    let op = op_of(event)?;
     let (label, _) = Reducer::as_share(op.node())?;
     (label.policy().is_none() && !label.is_start()).then(|| op.node().id())
 }

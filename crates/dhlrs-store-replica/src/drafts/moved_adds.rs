@@ -17,47 +17,34 @@ use crate::replica::Replica;
 /// The moved additions, keyed by feed and counter, then by old share.
 type Moves = BTreeMap<(FeedId, NodeId), BTreeMap<NodeId, MovedAdds>>;
 
-impl Replica {
-    /// Moves the additions in our drafts to new shares before the drafts are reapplied. A moved addition has no note,
-    /// so a second call skips it.
-    pub(crate) fn move_adds(&mut self) {
-        let (mut drafts, mut moves) = (std::mem::take(&mut self.drafts), Moves::new());
-        for (id @ (feed, _), draft) in &mut drafts {
-            if !self.wrote(id) || draft.is_uncertain() {
-                continue;
-            }
-            let (shared, stamp) = (
-                draft.follows().unwrap_or(0),
-                draft.events.first().map(|event| event.stamp),
-            );
-            // A write in a later feed may just be this draft, reapplied by the other history. Such a copy is never
-            // older than the draft, so only older writes count as competing.
-            let is_other = |write: &Logged| match write.dot.feed == *feed {
-                true => write.dot.seq > shared,
-                false => write.dot.feed > *feed && Some(write.stamp) < stamp,
-            };
-            // Without a root key, the drafts are reapplied before the other history has arrived.
-            let is_contested = |share| {
-                !self.is_rooted()
-                    || self
-                        .reducer
-                        .siblings(share, &Cell::Scalar)
-                        .iter()
-                        .any(|(write, _)| is_other(write))
-            };
-            move_in(draft, &mut moves, is_contested);
+/// Moves the additions in our drafts to new shares before the drafts are reapplied. A moved addition has no note,
+/// so a second call skips it.
+pub(crate) fn move_adds(replica: &mut Replica) {
+    let mut moves = Moves::new();
+    for (id @ (feed, _), draft) in &mut replica.drafts.pending {
+        if !replica.own.wrote(id) || draft.is_uncertain() {
+            continue;
         }
-        self.drafts = drafts;
+        let shared = draft.follows().unwrap_or(0);
+        let stamp = draft.events.first().map(|event| event.stamp);
+        // A write in a later feed may just be this draft, reapplied by the other history. Such a copy is never
+        // older than the draft, so only older writes count as competing.
+        let is_other = |write: &Logged| match write.dot.feed == *feed {
+            true => write.dot.seq > shared,
+            false => write.dot.feed > *feed && Some(write.stamp) < stamp,
+        };
+        // Without a root key, the drafts are reapplied before the other history has arrived.
+        let is_contested = |share| {
+            let siblings = || replica.reducer.siblings(share, &Cell::Scalar);
+            !replica.feeds.is_rooted() || siblings().iter().any(|(write, _)| is_other(write))
+        };
+        move_in(draft, &mut moves, is_contested);
     }
 }
 
 fn move_in(draft: &mut Draft, moves: &mut Moves, is_contested: impl Fn(NodeId) -> bool) {
-    let random = draft
-        .id
-        .as_bytes()
-        .first_chunk()
-        .copied()
-        .map_or(0, u64::from_le_bytes);
+    let first_bytes = draft.id.as_bytes().first_chunk().copied();
+    let random = first_bytes.map_or(0, u64::from_le_bytes);
     let mut noted: Option<(NodeId, TreeOp)> = None;
     for event in &mut draft.events {
         let Payload::Tree(TreeOp::Write { node, cell, value }) = &mut event.payload else {
@@ -66,10 +53,8 @@ fn move_in(draft: &mut Draft, moves: &mut Moves, is_contested: impl Fn(NodeId) -
         let Some((label, holder)) = Reducer::as_share(node) else {
             continue;
         };
-        let (share, of_counter) = (
-            node.id(),
-            moves.entry((event.dot.feed, holder.id())).or_default(),
-        );
+        let share = node.id();
+        let of_counter = moves.entry((event.dot.feed, holder.id())).or_default();
         if let Some((_, write)) = noted.take().filter(|(old, _)| *old == share) {
             event.payload = Payload::Tree(write);
         } else if label.is_start() {

@@ -8,12 +8,12 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_codec::encoded_bytes;
 use dhlrs_feed::{Cell, Epoch, Event, EventId, FeedId, HomePath, Payload, RUN_BYTES_MAX, TreeOp};
 use dhlrs_identity::PublicKey;
-use dhlrs_reducer::{Attempt, Logged, TRANSACTION_BYTES_MAX};
+use dhlrs_reducer::{Attempt, Logged, Reducer, TRANSACTION_BYTES_MAX};
 use dhlrs_store_core::durable::draft::{Draft, DraftId, RETURNED};
 use dhlrs_wire::DraftCause;
 
 use crate::drafts::eligibility::added_to;
-use crate::replica::Replica;
+use crate::parts::drafts::{DraftSet, op_of};
 
 /// Maximum number of events in a returned draft. This is half the limit of a transaction, because a browser adds one
 /// event per counter total.
@@ -71,52 +71,42 @@ pub(crate) fn closing_shares(draft: &Draft) -> impl Iterator<Item = Payload> {
     })
 }
 
-impl Replica {
-    /// Lists the drafts from old replicas whose changes peers have since delivered, usually because the drafts' author
-    /// has also reconnected.
-    pub(crate) fn arrived_drafts(&self) -> Vec<DraftId> {
-        let mut returned = Vec::from_iter(self.drafts.iter().filter(|(_, own)| own.is_returned()));
-        if returned.is_empty() {
-            return Vec::new();
-        }
-        returned.sort_by_key(|(_, draft)| draft.events.first().map(|event| event.stamp));
-        let emitted = self.emitted();
-        // A draft is also kept if it must be applied after an earlier draft, to reset a value or to refill a removed
-        // bag.
-        let mut changed = BTreeSet::<NodeId>::new();
-        let mut arrived = Vec::new();
-        for (id, draft) in returned {
-            let has_arrived = draft.events.iter().all(|event| match &event.payload {
-                Payload::Tree(op) => {
-                    self.reducer.has_result_of(op)
-                        && !way_up(op.node()).any(|home| changed.contains(&home.id()))
-                }
-                Payload::Other { kind, bytes } => {
-                    let same = emitted.get(&(kind.as_str(), bytes.as_slice()));
-                    let is_later = |other: &Logged| other.stamp >= event.stamp;
-                    same.is_some_and(|same| same.iter().any(is_later))
-                }
-                Payload::Seen => true,
-            });
-            if has_arrived {
-                arrived.push(*id);
-                continue;
+/// Lists the drafts from old replicas whose changes peers have since delivered, usually because the drafts' author
+/// has also reconnected.
+pub(crate) fn arrived_drafts(drafts: &DraftSet, reducer: &Reducer) -> Vec<DraftId> {
+    let mut returned = Vec::from_iter(drafts.pending.iter().filter(|(_, own)| own.is_returned()));
+    if returned.is_empty() {
+        return Vec::new();
+    }
+    returned.sort_by_key(|(_, draft)| draft.events.first().map(|event| event.stamp));
+    let emitted = drafts.valid_emitted(reducer);
+    // A draft is also kept if it must be applied after an earlier draft, to reset a value or to refill a removed
+    // bag.
+    let mut changed = BTreeSet::<NodeId>::new();
+    let mut arrived = Vec::new();
+    for (id, draft) in returned {
+        let has_arrived = draft.events.iter().all(|event| match &event.payload {
+            Payload::Tree(op) => {
+                reducer.has_result_of(op)
+                    && !way_up(op.node()).any(|home| changed.contains(&home.id()))
             }
-            let ops = draft.events.iter().filter_map(op_of);
-            let changing = ops.filter(|op| {
-                !matches!(op, TreeOp::Create { .. }) || self.reducer.is_gone(op.node().id())
-            });
-            changed.extend(changing.map(|op| op.node().id()));
+            Payload::Other { kind, bytes } => {
+                let same = emitted.get(&(kind.as_str(), bytes.as_slice()));
+                let is_later = |other: &Logged| other.stamp >= event.stamp;
+                same.is_some_and(|same| same.iter().any(is_later))
+            }
+            Payload::Seen => true,
+        });
+        if has_arrived {
+            arrived.push(*id);
+            continue;
         }
-        arrived
+        let ops = draft.events.iter().filter_map(op_of);
+        let changing = ops
+            .filter(|op| !matches!(op, TreeOp::Create { .. }) || reducer.is_gone(op.node().id()));
+        changed.extend(changing.map(|op| op.node().id()));
     }
-}
-
-pub(crate) fn op_of(event: &Event) -> Option<&TreeOp> {
-    match &event.payload {
-        Payload::Tree(op) => Some(op),
-        _ => None,
-    }
+    arrived
 }
 
 fn way_up(home: &HomePath) -> impl Iterator<Item = &HomePath> {

@@ -17,13 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::Dot;
-use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId, Payload};
+use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId};
+use dhlrs_reducer::Reducer;
 use dhlrs_store_core::durable::draft::{Draft, DraftId};
 use dhlrs_store_core::planted::JoinFault;
 use dhlrs_wire::DraftCause;
 
-use crate::drafts::saved::is_saved;
-use crate::drafts::{drafts_of, join_deps};
+use crate::parts::drafts::{DraftSet, drafts_of, is_saved, join_deps, op_of};
+use crate::parts::own_feeds::OwnFeeds;
 use crate::replica::Replica;
 
 /// The events of one of our feeds after the last applied compaction point.
@@ -39,24 +40,24 @@ pub(crate) struct Unlisted {
     removed: BTreeSet<NodeId>,
 }
 
-impl Replica {
+impl Unlisted {
     /// Extracts our events that a checkpoint is about to replace. The feeds already start at the checkpoint's
     /// compaction point, but the reducer does not yet.
-    pub(crate) fn take_unlisted(&mut self, now_ms: u64) -> Vec<Unlisted> {
-        if JoinFault::HeardIsListed.is_planted() && self.unheard.is_none() {
+    pub(crate) fn take_all(replica: &mut Replica, now_ms: u64) -> Vec<Self> {
+        if JoinFault::HeardIsListed.is_planted() && replica.own.unheard.is_none() {
             return Vec::new();
         }
-        let set = self.feeds.set();
-        let advances = |feed: &FeedId| set.base(feed).seq > self.reducer.marked(feed);
-        let feeds: Vec<FeedId> = self.written.keys().copied().filter(advances).collect();
-        let feeds = feeds.into_iter();
-        feeds.map(|feed| self.take_feed(feed, now_ms)).collect()
+        let set = replica.feeds.set();
+        let advances = |feed: &FeedId| set.base(feed).seq > replica.reducer.marked(feed);
+        let feeds = Vec::from_iter(replica.own.written.keys().copied().filter(advances));
+        let take = |feed| Self::take_of_feed(replica, feed, now_ms);
+        feeds.into_iter().map(take).collect()
     }
 
-    fn take_feed(&mut self, feed: FeedId, now_ms: u64) -> Unlisted {
-        let listed = Dot::new(feed, self.reducer.marked(&feed));
-        let base = self.feeds.set().base(&feed);
-        let runs = self.own_runs(&feed, listed.seq);
+    fn take_of_feed(replica: &mut Replica, feed: FeedId, now_ms: u64) -> Self {
+        let listed = Dot::new(feed, replica.reducer.marked(&feed));
+        let base = replica.feeds.set().base(&feed);
+        let runs = replica.runs.read_above(&feed, listed.seq);
         let mut events: Vec<_> = runs.flat_map(|(_, events)| events).collect();
         let held = events.last().map_or(listed.seq, |(event, _)| event.dot.seq);
         let ids = events.iter().map(|(event, id)| (event.dot.seq, *id));
@@ -64,12 +65,12 @@ impl Replica {
         let leads_to_mark = ids.get(&base.seq) == Some(&base.id);
         events.retain(|(event, _)| !leads_to_mark || event.dot.seq <= base.seq);
 
-        let why = match self.why_ended(&feed) {
+        let why = match replica.membership().why_ended(&feed) {
             DraftCause::NotGranted => DraftCause::Overtaken,
             why => why,
         };
         let mut transactions = drafts_of(&feed, why, None, &events);
-        let removed = self.removed_among(events.iter().map(|(event, _)| event));
+        let removed = removed_among(&replica.reducer, events.iter().map(|(event, _)| event));
         if !leads_to_mark {
             // A control record that arrived before the checkpoint may already have turned the last events of this
             // branch into drafts. Include those drafts.
@@ -77,19 +78,16 @@ impl Replica {
             let continues = |id: &DraftId, draft: &mut Draft| {
                 !is_saved(id) && draft.follows().unwrap_or(0) >= held
             };
-            transactions.extend(self.drafts.extract_if(above, continues));
-            ids.extend(
-                transactions
-                    .iter()
-                    .map(|((_, seq), draft)| (*seq, draft.id)),
-            );
+            transactions.extend(replica.drafts.pending.extract_if(above, continues));
+            let drafts = transactions.iter();
+            ids.extend(drafts.map(|((_, seq), draft)| (*seq, draft.id)));
         }
-        self.name_marked(&mut transactions);
+        add_compacted_deps(&replica.reducer, &mut transactions);
         if !leads_to_mark {
-            self.runs.remove(&feed);
-            self.reducer.take_back(&feed, base.seq, now_ms);
+            replica.runs.by_feed.remove(&feed);
+            replica.reducer.take_back(&feed, base.seq, now_ms);
         }
-        Unlisted {
+        Self {
             listed,
             transactions,
             ids,
@@ -97,44 +95,23 @@ impl Replica {
         }
     }
 
-    /// Returns the bag nodes that valid events in `events` refer to, but that no longer exist.
-    fn removed_among<'a>(&self, events: impl Iterator<Item = &'a Event>) -> BTreeSet<NodeId> {
-        let counting = events.filter(|event| self.reducer.is_void(&event.dot) == Some(false));
-        let nodes = counting.filter_map(node_of);
-        nodes.filter(|id| self.reducer.is_gone(*id)).collect()
-    }
-
-    /// Makes implicit dependencies explicit: adds the events that the author had seen through compaction points. This
-    /// is needed because a checkpoint does not contain older compaction points.
-    fn name_marked(&self, transactions: &mut [(DraftId, Draft)]) {
-        let mut control = None;
-        for (_, draft) in transactions {
-            if let Some(first) = draft.events.first_mut()
-                && control.replace(first.control) != Some(first.control)
-            {
-                join_deps(&mut first.deps, self.reducer.all_seen_by(&first.dot));
-            }
-        }
-    }
-
     /// Keeps as drafts the transactions that the compaction point may lack. The reducer must already have started from
     /// that point's checkpoint.
-    pub(crate) fn keep_missing(&mut self, unlisted: Unlisted) {
-        let reducer = &self.reducer;
-        let drafts = unlisted.transactions.iter().map(|(_, draft)| draft);
-        let events = drafts.flat_map(|draft| &draft.events);
+    pub(crate) fn keep_missing(self, reducer: &Reducer, own: &OwnFeeds, drafts: &mut DraftSet) {
+        let transactions = self.transactions.iter();
+        let events = transactions.flat_map(|(_, draft)| &draft.events);
         let events = events.map(|event| (event.dot.seq, event)).collect();
-        let divergence = reducer.divergence(unlisted.listed, &events, &unlisted.ids);
-        let stays_removed = |id| unlisted.removed.contains(&id) && reducer.is_gone(id);
+        let divergence = reducer.divergence(self.listed, &events, &self.ids);
+        let stays_removed = |id| self.removed.contains(&id) && reducer.is_gone(id);
         let is_moot = |event: &Event| {
             reducer.is_superseded(event) || node_of(event).is_some_and(stays_removed)
         };
         // The dependencies of dropped transactions pass to the next draft.
         let mut named: Vec<Dep> = Vec::new();
-        for (name @ (feed, seq), mut draft) in unlisted.transactions {
+        for (name @ (feed, seq), mut draft) in self.transactions {
             let deps = draft.deps().filter(|dep| dep.dot.feed != feed);
             join_deps(&mut named, deps.copied());
-            if !self.wrote(&name) || self.decided.get(&name) == Some(&draft.id) {
+            if !own.wrote(&name) || drafts.decided.get(&name) == Some(&draft.id) {
                 continue;
             }
             let mut follows = divergence.shared;
@@ -154,15 +131,35 @@ impl Replica {
             if let Some(first) = draft.events.first_mut() {
                 first.deps = std::mem::take(&mut named);
             }
-            self.drafts.entry(name).or_insert(draft);
+            drafts.pending.entry(name).or_insert(draft);
+        }
+    }
+}
+
+/// Returns the bag nodes that valid events in `events` refer to, but that no longer exist.
+fn removed_among<'a>(
+    reducer: &Reducer,
+    events: impl Iterator<Item = &'a Event>,
+) -> BTreeSet<NodeId> {
+    let counting = events.filter(|event| reducer.is_void(&event.dot) == Some(false));
+    let nodes = counting.filter_map(node_of);
+    nodes.filter(|id| reducer.is_gone(*id)).collect()
+}
+
+/// Makes implicit dependencies explicit: adds the events that the author had seen through compaction points. This
+/// is needed because a checkpoint does not contain older compaction points.
+fn add_compacted_deps(reducer: &Reducer, transactions: &mut [(DraftId, Draft)]) {
+    let mut control = None;
+    for (_, draft) in transactions {
+        if let Some(first) = draft.events.first_mut()
+            && control.replace(first.control) != Some(first.control)
+        {
+            join_deps(&mut first.deps, reducer.all_seen_by(&first.dot));
         }
     }
 }
 
 /// Returns the bag node that an event affects. `None`: the event is not a tree event.
 fn node_of(event: &Event) -> Option<NodeId> {
-    match &event.payload {
-        Payload::Tree(op) => Some(op.node().id()),
-        _ => None,
-    }
+    Some(op_of(event)?.node().id())
 }

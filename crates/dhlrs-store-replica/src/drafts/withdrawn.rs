@@ -8,6 +8,7 @@ use dhlrs_feed::{Event, EventDot, FeedId, NewRun, Payload};
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::{Knowledge, Logged, Reducer};
 
+use crate::parts::feeds::Feeds;
 use crate::replica::Replica;
 
 /// Withdrawn events, and the causal history that authors gained through them.
@@ -18,7 +19,28 @@ pub(crate) struct Withdrawn<'a> {
     originals: BTreeMap<(PublicKey, NodeId), Vec<&'a Event>>,
 }
 
-impl Withdrawn<'_> {
+impl<'a> Withdrawn<'a> {
+    /// Returns an index of the currently withdrawn events.
+    pub(crate) fn of(replica: &'a Replica) -> Self {
+        let (feeds, reducer) = (&replica.feeds, &replica.reducer);
+        let ended = Vec::from_iter(feeds.set().closed().filter(|_| !feeds.is_rooted()));
+        let above = (ended.iter()).flat_map(|(feed, end)| reducer.events_of(feed, *end));
+        let drafts = replica.drafts.events();
+        let mut withdrawn = Self {
+            reducer,
+            knowledge: reducer.knowledge(),
+            originals: BTreeMap::new(),
+        };
+        for event in drafts.chain(above.map(|stored| stored.event)) {
+            withdrawn.knowledge.note(event);
+            if let Payload::Tree(op) = &event.payload {
+                let key = (event.dot.feed.author, op.node().id());
+                withdrawn.originals.entry(key).or_default().push(event);
+            }
+        }
+        withdrawn
+    }
+
     /// Adds an event to `known`, together with all events that its author had seen.
     pub(crate) fn learn(&self, known: &mut VersionVector<FeedId>, event: &Event) {
         self.learn_deps(known, event);
@@ -65,43 +87,18 @@ impl Withdrawn<'_> {
     }
 }
 
-impl Replica {
-    /// Whether a signed batch begins a feed with copies of withdrawn events. In a store without a root key, copies have
-    /// the timestamps of the originals. With a root key, any new feed may have copies if an earlier feed of its author
-    /// has ended.
-    pub(crate) fn begins_with_copy(&self, new: &NewRun) -> bool {
-        let set = self.feeds.set();
-        let (author, first) = (&new.run.feed().author, new.events.first());
-        let Some((first, _)) = first.filter(|(first, _)| first.dot.seq == 1) else {
-            return false;
-        };
-        let mut ended = set.feeds_of(author).filter(|feed| set.is_closed(feed));
-        ended.any(|feed| {
-            let mut events = self.reducer.idle_events_of(feed);
-            self.is_rooted() || events.any(|own| own.event.stamp == first.stamp)
-        })
-    }
-
-    /// Returns an index of the currently withdrawn events.
-    pub(crate) fn withdrawn(&self) -> Withdrawn<'_> {
-        let ends = self.feeds.set().closed().filter(|_| !self.is_rooted());
-        let ended: Vec<(FeedId, u64)> = ends.collect();
-        let above = ended
-            .iter()
-            .flat_map(|(feed, end)| self.reducer.events_of(feed, *end));
-        let drafts = self.drafts.values().flat_map(|draft| &draft.events);
-        let mut withdrawn = Withdrawn {
-            reducer: &self.reducer,
-            knowledge: self.reducer.knowledge(),
-            originals: BTreeMap::new(),
-        };
-        for event in drafts.chain(above.map(|stored| stored.event)) {
-            withdrawn.knowledge.note(event);
-            if let Payload::Tree(op) = &event.payload {
-                let place = (event.dot.feed.author, op.node().id());
-                withdrawn.originals.entry(place).or_default().push(event);
-            }
-        }
-        withdrawn
-    }
+/// Whether a signed batch begins a feed with copies of withdrawn events. In a store without a root key, copies have
+/// the timestamps of the originals. With a root key, any new feed may have copies if an earlier feed of its author
+/// has ended.
+pub(crate) fn begins_with_copy(feeds: &Feeds, reducer: &Reducer, new: &NewRun) -> bool {
+    let set = feeds.set();
+    let (author, first) = (&new.run.feed().author, new.events.first());
+    let Some((first, _)) = first.filter(|(first, _)| first.dot.seq == 1) else {
+        return false;
+    };
+    let mut ended = set.feeds_of(author).filter(|feed| set.is_closed(feed));
+    ended.any(|feed| {
+        let mut events = reducer.idle_events_of(feed);
+        feeds.is_rooted() || events.any(|own| own.event.stamp == first.stamp)
+    })
 }

@@ -9,47 +9,32 @@ use dhlrs_wire::{AttributionsWanted, Reply};
 
 use crate::replica::Replica;
 
-impl Replica {
-    pub(crate) fn attributions(&self, source: Arc<dyn AttributionSource>) -> ReplicaAttributions {
-        ReplicaAttributions {
-            source,
-            authors: [&[self.replication.first_author()][..], &self.facts.authors].concat(),
-            keys: self.replication.keys.clone(),
-            store: self.id,
-        }
-    }
-
-    /// Answers for a replica that has no files, or does not share its attributions.
-    pub(super) fn signed_in_memory(
-        &self,
-        own: &Attributions,
-        wanted: &AttributionsWanted,
-    ) -> Reply {
-        if !own.is_shared {
-            return Reply::SignedAttributions(None);
-        }
-        let mut page = SignedPage::new(&self.replication.keys, self.id, wanted);
-        if let Some((_, after)) = wanted
-            .authors
-            .iter()
-            .find(|(author, _)| *author == self.key())
-        {
-            page.sign(own.after(*after));
-        }
-        Reply::SignedAttributions(Some(page.attributions))
+pub(crate) fn attributions(
+    replica: &Replica,
+    source: Arc<dyn AttributionSource>,
+) -> ReplicaAttributions {
+    let first = [replica.replication.first_author()];
+    ReplicaAttributions {
+        source,
+        authors: [&first[..], &replica.facts.authors].concat(),
+        keys: replica.replication.keys.clone(),
+        store: replica.id,
     }
 }
 
-impl Replica {
-    /// Returns the timestamp of the oldest event that survived compaction. `None`: there has been no compaction, so peers
-    /// may resend any event.
-    pub fn compacted_before(&self) -> Option<u64> {
-        let reducer = &self.reducer;
-        (reducer.mark() > 0).then(|| {
-            let feeds = reducer.frontier().into_keys();
-            let oldest =
-                feeds.filter_map(|feed| Some(reducer.events_of(&feed, 0).next()?.event.stamp));
-            oldest.min().unwrap_or(self.clock.last()).to_bits()
-        })
+/// Answers for a replica that has no files, or does not share its attributions.
+pub(super) fn signed_in_memory(
+    replica: &Replica,
+    own: &Attributions,
+    wanted: &AttributionsWanted,
+) -> Reply {
+    if !own.is_shared {
+        return Reply::SignedAttributions(None);
     }
+    let mut page = SignedPage::new(&replica.replication.keys, replica.id, wanted);
+    let mut authors = wanted.authors.iter();
+    if let Some((_, after)) = authors.find(|(author, _)| *author == replica.key()) {
+        page.sign(own.after(*after));
+    }
+    Reply::SignedAttributions(Some(page.attributions))
 }

@@ -1,9 +1,9 @@
 //! Requests about history: the events of a bag node, and its concurrent writes.
 
-use dhlrs_bag::{Bag, Name};
+use dhlrs_bag::{Bag, Name, NodeId};
 use dhlrs_feed::{Cell, HomePath};
 use dhlrs_path::{Path, Query, Step};
-use dhlrs_reducer::Logged;
+use dhlrs_reducer::{Logged, Reducer};
 use dhlrs_store_core::port::long_read::{Computed, LongRead};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{
@@ -11,44 +11,39 @@ use dhlrs_wire::{
     HistoryRequest, PAGE_BYTES_MAX, Reply,
 };
 
-use crate::queries::event_row::path_of;
+use crate::event_row::path_of;
+use crate::queries::periods::{Periods, Spans};
 use crate::replica::Replica;
-use crate::replicated::Replicated;
 
-impl Replicated {
-    /// `scope` is `None` if the caller may read the whole store.
-    pub(super) fn history(
-        &self,
-        state: &State,
-        scope: Option<Path<'static>>,
-        request: HistoryRequest,
-    ) -> LongRead {
-        let node = home_of(
-            &self.replica,
-            &state.head.bag,
-            &request.path.without_query(),
-        );
-        let periods = self.periods(state);
-        let tree = state.head.bag.snapshot();
-        LongRead::new(move || {
-            let before = request
-                .before
-                .map(|HistoryCursor { stamp, dot }| Logged { stamp, dot });
-            let rows = node
-                .map(|node| periods.rows(&tree, (&node, scope.as_ref()), before, request.limit));
-            let rows = rows.transpose()?.into_iter().flatten();
-            Ok(Computed::History(page(rows, request.limit)))
-        })
-    }
+/// `scope` is `None` if the caller may read the whole store.
+pub(super) fn history(
+    replica: &Replica,
+    spans: &Spans,
+    state: &State,
+    scope: Option<Path<'static>>,
+    request: HistoryRequest,
+) -> LongRead {
+    let node = home_of(replica, &state.head.bag, &request.path.without_query());
+    let periods = Periods::new(&replica.reducer, spans, state);
+    let tree = state.head.bag.snapshot();
+    LongRead::new(move || {
+        let before = request
+            .before
+            .map(|HistoryCursor { stamp, dot }| Logged { stamp, dot });
+        let rows =
+            node.map(|node| periods.rows(&tree, (&node, scope.as_ref()), before, request.limit));
+        let rows = rows.transpose()?.into_iter().flatten();
+        Ok(Computed::History(page(rows, request.limit)))
+    })
+}
 
-    pub(super) fn siblings_page(&self, state: &State, request: &HistoryRequest) -> Reply {
-        let (replica, bag) = (&self.replica, &state.head.bag);
-        let node = home_of(replica, bag, &request.path.without_query());
-        let rows = node
-            .iter()
-            .flat_map(|node| siblings(replica, bag, node, request));
-        Reply::History(Box::new(page(rows, request.limit)))
-    }
+pub(super) fn siblings_page(replica: &Replica, state: &State, request: &HistoryRequest) -> Reply {
+    let bag = &state.head.bag;
+    let node = home_of(replica, bag, &request.path.without_query());
+    let rows = node
+        .iter()
+        .flat_map(|node| siblings(replica, bag, node, request));
+    Reply::History(Box::new(page(rows, request.limit)))
 }
 
 /// Returns the rows that fit a page, at most `limit`.
@@ -115,7 +110,7 @@ fn siblings<'a>(
 /// derived from the path's labels.
 fn home_of(replica: &Replica, bag: &Bag, path: &Path<'_>) -> Option<HomePath> {
     if let Some(node) = bag.node(path) {
-        return replica.home(node.id());
+        return home_by_id(&replica.reducer, node.id());
     }
     let mut home = HomePath::root();
     for step in path.steps() {
@@ -128,12 +123,10 @@ fn home_of(replica: &Replica, bag: &Bag, path: &Path<'_>) -> Option<HomePath> {
     Some(home)
 }
 
-impl Replica {
-    /// Returns the `HomePath` by which events identify a bag node. `None`: there is no such node.
-    pub(crate) fn home(&self, id: dhlrs_bag::NodeId) -> Option<HomePath> {
-        match id == dhlrs_bag::NodeId::ROOT {
-            true => Some(HomePath::root()),
-            false => self.reducer.home(id).cloned(),
-        }
+/// Returns the `HomePath` by which events identify a bag node. `None`: there is no such node.
+pub(super) fn home_by_id(reducer: &Reducer, id: NodeId) -> Option<HomePath> {
+    if id == NodeId::ROOT {
+        return Some(HomePath::root());
     }
+    reducer.home(id).cloned()
 }

@@ -13,8 +13,8 @@ use dhlrs_store_core::port::kept_log::{LogPiece, LogSource};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Refusal, RefusalKind};
 
-use crate::image::ReplicaReader;
 use crate::replica::Replica;
+use crate::replica::recovery::ReplicaReader;
 
 /// The position beyond all records.
 pub(super) const END: u64 = u64::MAX;
@@ -97,7 +97,7 @@ impl KeptLog {
                 return head.replay(record).map(|_| true);
             };
             replica.reducer.retain_all();
-            if !goes_on(&replica.reducer, begins_at_mark(&record)) {
+            if !goes_on(&replica.reducer, begins_at_checkpoint(&record)) {
                 return Ok(false);
             }
             if !std::mem::replace(&mut has_policies, true) {
@@ -124,7 +124,7 @@ impl KeptLog {
     }
 }
 
-fn begins_at_mark(record: &Record) -> bool {
+fn begins_at_checkpoint(record: &Record) -> bool {
     matches!(record, Record::Merged { parts, .. } if parts.iter().any(|part| matches!(part, Merged::Mark(_))))
 }
 

@@ -25,17 +25,17 @@ pub(super) enum Lane {
 }
 
 #[derive(Debug, Default)]
-pub struct Lanes {
+pub(crate) struct Lanes {
     running: BTreeMap<Lane, Running>,
     /// The queued reads, which hold no snapshots yet. The engine cancels each read at its timeout.
-    waiting: VecDeque<(Lane, Asked)>,
+    waiting: VecDeque<(Lane, QueuedRequest)>,
 }
 
 #[derive(Debug)]
-pub(super) struct Asked {
-    pub(super) id: RequestId,
-    pub(super) caller: Caller,
-    pub(super) request: KindRequest,
+pub(crate) struct QueuedRequest {
+    pub(crate) id: RequestId,
+    pub(crate) caller: Caller,
+    pub(crate) request: KindRequest,
 }
 
 #[derive(Debug)]
@@ -53,13 +53,14 @@ impl Lanes {
         self.running.contains_key(&lane)
     }
 
-    pub(super) fn wait(&mut self, lane: Lane, asked: Asked) -> Result<(), Refusal> {
-        let alike =
-            |(_, other): &&(Lane, Asked)| other.caller.is_scoped() == asked.caller.is_scoped();
+    pub(super) fn wait(&mut self, lane: Lane, queued: QueuedRequest) -> Result<(), Refusal> {
+        let alike = |(_, other): &&(Lane, QueuedRequest)| {
+            other.caller.is_scoped() == queued.caller.is_scoped()
+        };
         if self.waiting.iter().filter(alike).count() >= LONG_READS_WAITING_MAX {
             return Err(crowded());
         }
-        self.waiting.push_back((lane, asked));
+        self.waiting.push_back((lane, queued));
         Ok(())
     }
 
@@ -74,16 +75,16 @@ impl Lanes {
 
     /// Removes and returns the oldest waiting read for which no read of the same kind is running. Callers with a scope
     /// come last, so that they cannot starve an admin.
-    pub(super) fn take_ready(&mut self) -> Option<Asked> {
+    pub(super) fn take_ready(&mut self) -> Option<QueuedRequest> {
         let waiting = self.waiting.iter().enumerate();
         let (at, _) = waiting
             .filter(|(_, (lane, _))| !self.is_busy(*lane))
-            .min_by_key(|(_, (_, asked))| asked.caller.is_scoped())?;
-        self.waiting.remove(at).map(|(_, asked)| asked)
+            .min_by_key(|(_, (_, queued))| queued.caller.is_scoped())?;
+        self.waiting.remove(at).map(|(_, queued)| queued)
     }
 
-    pub fn cancel(&mut self, id: RequestId) {
-        self.waiting.retain(|(_, asked)| asked.id != id);
+    pub(crate) fn cancel(&mut self, id: RequestId) {
+        self.waiting.retain(|(_, queued)| queued.id != id);
     }
 
     pub(crate) fn outdate_running(&mut self) {

@@ -11,11 +11,15 @@ use dhlrs_wire::{
     Attribution, EventPager, EventRow, HistoryCursor, HistoryFilter, Refusal, covered_since,
 };
 
-use crate::replicated::Replicated;
+use crate::queries::attributions::attributions;
+use crate::queries::history::history;
+use crate::queries::periods::{Periods, Spans};
+use crate::replica::Replica;
 
 #[derive(Debug)]
 pub struct PastEvents {
-    own: Box<Replicated>,
+    replica: Replica,
+    spans: Spans,
     state: State,
     attributions: ReplicaAttributions,
 }
@@ -25,10 +29,11 @@ pub struct PastEvents {
     reason = "each call fails as the request to a running store does"
 )]
 impl PastEvents {
-    pub fn new(own: Box<Replicated>, state: State, source: Arc<dyn AttributionSource>) -> Self {
-        let attributions = own.replica.attributions(source);
+    pub fn new(replica: Replica, state: State, source: Arc<dyn AttributionSource>) -> Self {
+        let attributions = attributions(&replica, source);
         Self {
-            own,
+            replica,
+            spans: Spans::default(),
             state,
             attributions,
         }
@@ -38,12 +43,13 @@ impl PastEvents {
     pub fn rows(&self, filter: &HistoryFilter) -> Result<(Vec<EventRow>, Option<Stamp>), Refusal> {
         let mut pager = EventPager::new(filter)?;
         while let Some(request) = pager.request.clone()
-            && let Computed::History(page) = self.own.history(&self.state, None, request).run()?
+            && let Computed::History(page) =
+                history(&self.replica, &self.spans, &self.state, None, request).run()?
         {
             pager.take(page);
         }
         let since = covered_since(&pager.rows, filter.limit, filter.since_ms);
-        let cut = self.own.periods(&self.state).cut(since)?;
+        let cut = Periods::new(&self.replica.reducer, &self.spans, &self.state).cut(since)?;
         Ok((pager.rows, cut))
     }
 

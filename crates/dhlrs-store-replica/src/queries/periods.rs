@@ -14,16 +14,15 @@ use dhlrs_reducer::{Logged, PastPaths, Reducer, Verdict};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{EventRow, EventVerdict, HISTORY_ROWS_MAX, PAGE_BYTES_MAX, Refusal};
 
-use crate::queries::event_row::{event_rows, row_in_scope};
+use crate::event_row::{event_rows, row_in_scope};
 use crate::queries::kept_log::{END, KeptLog};
-use crate::replicated::Replicated;
 
 /// The maximum number of replayed events that are cached for later reads, excluding the most recently replayed span.
 const REPLAYED_EVENTS_MAX: u64 = 500_000;
 
 /// The replayed spans, keyed by start position. Only the single running history read takes the lock.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Spans(Arc<Mutex<BTreeMap<u64, Span>>>);
+pub(super) struct Spans(Arc<Mutex<BTreeMap<u64, Span>>>);
 
 #[derive(Debug)]
 struct Span {
@@ -58,17 +57,15 @@ pub(super) struct Periods {
     spans: Spans,
 }
 
-impl Replicated {
-    pub(super) fn periods(&self, state: &State) -> Periods {
-        Periods {
-            present: self.replica.reducer.snapshot_of_history(),
+impl Periods {
+    pub(super) fn new(reducer: &Reducer, spans: &Spans, state: &State) -> Self {
+        Self {
+            present: reducer.snapshot_of_history(),
             kept: KeptLog::of(state),
-            spans: self.spans.clone(),
+            spans: spans.clone(),
         }
     }
-}
 
-impl Periods {
     /// Returns the rows for one page of a bag node's history, the newest first, and one row more if a further page
     /// follows.
     pub(super) fn rows(
@@ -247,8 +244,8 @@ impl NewestRows {
 impl Span {
     fn replay(kept: &KeptLog, from: u64, until: u64) -> Result<Self, Refusal> {
         let mut periods = Vec::new();
-        let last = kept.replay(from, until, &mut |reducer, begins_at_mark| {
-            periods.extend(begins_at_mark.then(|| Period::of(reducer)));
+        let last = kept.replay(from, until, &mut |reducer, begins_at_checkpoint| {
+            periods.extend(begins_at_checkpoint.then(|| Period::of(reducer)));
             true
         })?;
         periods.extend(last.as_ref().map(Period::of));

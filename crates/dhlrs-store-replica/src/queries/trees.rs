@@ -2,7 +2,7 @@
 //! events.
 
 use dhlrs_bag::{Bag, Label, Name, Snapshot, Tree, Value};
-use dhlrs_clock::{Stamp, Time};
+use dhlrs_clock::Stamp;
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 use dhlrs_store_core::port::long_read::{Computed, LongRead};
@@ -14,10 +14,13 @@ use dhlrs_wire::{
 };
 
 use crate::queries::SHORT_READ_ITEMS_MAX;
+use crate::queries::history::home_by_id;
 use crate::queries::kept_log::KeptLog;
 use crate::queries::lanes::Lane;
-use crate::queries::views::{conflicts_view, cut_view};
-use crate::replicated::{ReplicaContext, Replicated};
+use crate::queries::periods::{Periods, Spans};
+use crate::queries::views::{conflicts_view, cut_view, named_view};
+use crate::recorder::Recorder;
+use crate::replica::Replica;
 
 /// Returns the read's lane, or `None` for a short read of a named view.
 pub(super) fn lane_of(reducer: &Reducer, present: &Tree, read: &Read) -> Option<Lane> {
@@ -46,134 +49,130 @@ fn lists_large_branch(present: &Tree, read: &Read) -> bool {
     top.is_some_and(|top| top.stored_walk().nth(SHORT_READ_ITEMS_MAX).is_some())
 }
 
-impl Replicated {
-    pub(super) fn read_named_view(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        caller: &Caller,
-        read: Read,
-    ) -> Answer {
-        if lists_large_branch(&cx.state.head.bag, &read) {
-            self.replica.reducer.index_conflicts(&cx.state.head.bag);
-        }
-        let tree = self
-            .replica
-            .named_view(&cx.state.head.bag, view_name(&read)?, &read)?;
-        let revision = cx.state.revision();
-        let page = cx
-            .reads
-            .first_of(now, caller, revision, whole_pages(read, tree, revision));
-        Ok(Reply::Page(Box::new(page)))
+pub(super) fn read_named_view(
+    recorder: &mut Recorder<'_, '_>,
+    caller: &Caller,
+    read: Read,
+) -> Answer {
+    let (replica, cx, now) = (&mut *recorder.replica, &mut *recorder.cx, recorder.now);
+    if lists_large_branch(&cx.state.head.bag, &read) {
+        replica.reducer.index_conflicts(&cx.state.head.bag);
     }
+    let tree = named_view(replica, &cx.state.head.bag, view_name(&read)?, &read)?;
+    let revision = cx.state.revision();
+    let pages = whole_pages(read, tree, revision);
+    let page = cx.reads.first_of(now, caller, revision, pages);
+    Ok(Reply::Page(Box::new(page)))
+}
 
-    pub(super) fn other_tree(
-        &mut self,
-        state: &State,
-        caller: &Caller,
-        read: Read,
-    ) -> Result<LongRead, Refusal> {
-        if let ReadTree::Past(stamp) = read.tree {
-            return Ok(self.past(state, caller.clone(), stamp, read));
-        }
-        let name = view_name(&read)?.clone();
-        if views::subject(&name).is_none() {
-            return self.reduced_by(state, name, read);
-        }
-        if name.as_str() == views::HISTORY_CUT {
-            return Ok(self.history_cut(state, read));
-        }
-        let (present, revision) = (state.head.bag.snapshot(), state.revision());
-        let is_large = lists_large_branch(&present, &read);
-        let mut reducer = self.replica.reducer.lend_conflict_index();
-        Ok(LongRead::new(move || {
-            if is_large {
-                reducer.index_conflicts(&present);
-            }
-            let tree = conflicts_view(&reducer, &present, &name, &read);
-            let pages = tree.map(|tree| whole_pages(read, tree, revision));
-            Ok(Computed::Conflicts(pages, reducer.into_conflict_index()))
-        }))
+pub(super) fn other_tree(
+    replica: &mut Replica,
+    spans: &Spans,
+    state: &State,
+    caller: &Caller,
+    read: Read,
+) -> Result<LongRead, Refusal> {
+    if let ReadTree::Past(stamp) = read.tree {
+        return Ok(past(&replica.reducer, state, caller.clone(), stamp, read));
     }
-
-    fn history_cut(&self, state: &State, read: Read) -> LongRead {
-        let (periods, revision) = (self.periods(state), state.revision());
-        LongRead::new(move || {
-            let since = read.arguments.get(views::STAMP).and_then(Value::as_int);
-            let cut = periods.cut(Stamp::from_bits(since.unwrap_or(0).cast_unsigned()))?;
-            Ok(Computed::Pages(whole_pages(read, cut_view(cut)?, revision)))
-        })
+    let name = view_name(&read)?.clone();
+    if views::subject(&name).is_none() {
+        return reduced_by(&replica.reducer, state, name, read);
     }
+    if name.as_str() == views::HISTORY_CUT {
+        let periods = Periods::new(&replica.reducer, spans, state);
+        return Ok(history_cut(periods, state.revision(), read));
+    }
+    let (present, revision) = (state.head.bag.snapshot(), state.revision());
+    let is_large = lists_large_branch(&present, &read);
+    let mut reducer = replica.reducer.lend_conflict_index();
+    Ok(LongRead::new(move || {
+        if is_large {
+            reducer.index_conflicts(&present);
+        }
+        let tree = conflicts_view(&reducer, &present, &name, &read);
+        let pages = tree.map(|tree| whole_pages(read, tree, revision));
+        Ok(Computed::Conflicts(pages, reducer.into_conflict_index()))
+    }))
+}
 
-    /// Reads the tree after the events up to this timestamp.
-    fn past(&self, state: &State, caller: Caller, stamp: Stamp, read: Read) -> LongRead {
-        let labels = branch_labels(&caller, &read)
-            .filter(|_| stamp >= self.replica.reducer.compacted_upto());
-        let reducer = if labels.is_some() {
-            self.replica.reducer.snapshot_of_past()
-        } else {
-            self.replica.reducer.snapshot_of_history()
-        };
-        let (present, revision) = (state.head.bag.snapshot(), state.revision());
-        let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
-        let node = present.node(&path_of(&read).without_query());
-        let followed = node.filter(|_| !caller.is_scoped());
-        let followed = followed.and_then(|node| self.replica.home(node.id()));
-        LongRead::new(move || {
-            let branch = labels.and_then(|labels| {
-                let end = reducer.end_of_transaction(stamp);
-                reducer.branch_at(end, &labels, followed.as_ref(), revision.number)
-            });
-            if let Some(bag) = branch {
-                let trees = (&*present, bag.snapshot());
-                return past_pages(&caller, read, trees, revision).map(Computed::Pages);
-            }
-            let (replayed, why) = match kept {
-                Some(kept) => (
-                    kept.history_upto(stamp, &reducer)?,
-                    "the retained history begins after that time, or has a gap at it",
-                ),
-                None => (None, "it was compacted, and this replica keeps no history"),
-            };
-            let reducer = replayed.unwrap_or(reducer);
+fn history_cut(periods: Periods, revision: Revision, read: Read) -> LongRead {
+    LongRead::new(move || {
+        let since = read.arguments.get(views::STAMP).and_then(Value::as_int);
+        let cut = periods.cut(Stamp::from_bits(since.unwrap_or(0).cast_unsigned()))?;
+        Ok(Computed::Pages(whole_pages(read, cut_view(cut)?, revision)))
+    })
+}
+
+/// Reads the tree after the events up to this timestamp.
+fn past(current: &Reducer, state: &State, caller: Caller, stamp: Stamp, read: Read) -> LongRead {
+    let labels = branch_labels(&caller, &read).filter(|_| stamp >= current.compacted_upto());
+    let reducer = if labels.is_some() {
+        current.snapshot_of_past()
+    } else {
+        current.snapshot_of_history()
+    };
+    let (present, revision) = (state.head.bag.snapshot(), state.revision());
+    let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
+    let node = present.node(&path_of(&read).without_query());
+    let followed = node.filter(|_| !caller.is_scoped());
+    let followed = followed.and_then(|node| home_by_id(current, node.id()));
+    LongRead::new(move || {
+        let branch = labels.and_then(|labels| {
             let end = reducer.end_of_transaction(stamp);
-            let reducer = reducer.detached();
-            let Some(past) = reducer.at(end) else {
-                let message = format!("the tree at {stamp} is no longer kept: {why}");
-                return Err(Refusal::new(
-                    RefusalKind::Compacted { oldest: revision },
-                    message,
-                ));
-            };
-            // This frees the unpacked events before the tree needs its memory.
-            drop(reducer);
-            let past = past.detached();
-            let mut bag = Bag::new();
-            past.show(&past.whole_view(), &mut bag, revision.number);
-            past_pages(&caller, read, (&present, bag.snapshot()), revision).map(Computed::Pages)
-        })
-    }
-
-    /// Reads the tree that a reducer builds from the event kinds that it handles.
-    fn reduced_by(&self, state: &State, name: Name, read: Read) -> Result<LongRead, Refusal> {
-        let views = &state.config.views;
-        let Some(view) = views.iter().find(|view| *view.name() == name) else {
-            let there = Vec::from_iter(views.iter().map(|view| view.name().as_str()));
-            return Err(Refusal::no_reducer(&name, &there));
+            reducer.branch_at(end, &labels, followed.as_ref(), revision.number)
+        });
+        if let Some(bag) = branch {
+            let trees = (&*present, bag.snapshot());
+            return past_pages(&caller, read, trees, revision).map(Computed::Pages);
+        }
+        let (replayed, why) = match kept {
+            Some(kept) => (
+                kept.history_upto(stamp, &reducer)?,
+                "the retained history begins after that time, or has a gap at it",
+            ),
+            None => (None, "it was compacted, and this replica keeps no history"),
         };
-        let mut view = view.share();
-        let reducer = self.replica.reducer.snapshot_of_history();
-        let revision = state.revision();
-        Ok(LongRead::new(move || {
-            let path = path_of(&read);
-            let Some(tree) = view.tree(&reducer.detached(), first_label(&path).as_ref()) else {
-                let message =
-                    format!("the reducer {name} panicked, and is disabled until a restart");
-                return Err(Refusal::new(RefusalKind::Unavailable, message));
-            };
-            Ok(Computed::Pages(pages(read, (tree, path), revision)))
-        }))
-    }
+        let reducer = replayed.unwrap_or(reducer);
+        let end = reducer.end_of_transaction(stamp);
+        let reducer = reducer.detached();
+        let Some(past) = reducer.at(end) else {
+            let message = format!("the tree at {stamp} is no longer kept: {why}");
+            let kind = RefusalKind::Compacted { oldest: revision };
+            return Err(Refusal::new(kind, message));
+        };
+        // This frees the unpacked events before the tree needs its memory.
+        drop(reducer);
+        let past = past.detached();
+        let mut bag = Bag::new();
+        past.show(&past.whole_view(), &mut bag, revision.number);
+        past_pages(&caller, read, (&present, bag.snapshot()), revision).map(Computed::Pages)
+    })
+}
+
+/// Reads the tree that a reducer builds from the event kinds that it handles.
+fn reduced_by(
+    reducer: &Reducer,
+    state: &State,
+    name: Name,
+    read: Read,
+) -> Result<LongRead, Refusal> {
+    let views = &state.config.views;
+    let Some(view) = views.iter().find(|view| *view.name() == name) else {
+        let there = Vec::from_iter(views.iter().map(|view| view.name().as_str()));
+        return Err(Refusal::no_reducer(&name, &there));
+    };
+    let mut view = view.share();
+    let reducer = reducer.snapshot_of_history();
+    let revision = state.revision();
+    Ok(LongRead::new(move || {
+        let path = path_of(&read);
+        let Some(tree) = view.tree(&reducer.detached(), first_label(&path).as_ref()) else {
+            let message = format!("the reducer {name} panicked, and is disabled until a restart");
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        };
+        Ok(Computed::Pages(pages(read, (tree, path), revision)))
+    }))
 }
 
 fn view_name(read: &Read) -> Result<&Name, Refusal> {

@@ -14,81 +14,77 @@ use crate::replica::Replica;
 /// The maximum size in bytes of the part of a removed record in one row.
 const RECORD_PART_BYTES_MAX: usize = 64 << 10;
 
-impl Replica {
-    /// Returns the view called `name` as a tree.
-    pub(crate) fn named_view(
-        &self,
-        bag: &Bag,
-        name: &str,
-        read: &Read,
-    ) -> Result<Snapshot, Refusal> {
-        let mut rows = Rows::default();
-        let filled = match name {
-            views::TOKEN => self
-                .token()
-                .and_then(|token| rows.push(bytes(token.as_bytes()), [])),
-            views::REACHED => self
-                .has_reached(read)
-                .and_then(|has| rows.push(has.into(), [])),
-            views::POLICIES => self.list_policies(bag, &mut rows),
-            views::CONFLICTS | views::CONFLICT_COUNT => {
-                return conflicts_view(&self.reducer, bag, name, read);
-            }
-            views::CONFLICTS_CUT => return cut_view(self.reducer.lacks_conflicts_upto()),
-            views::FILE_CONFLICTS_VERSION => {
-                let version = self.reducer.file_conflicts_version();
-                rows.push(version.cast_signed().into(), [])
-            }
-            views::UNCONFIRMED => {
-                let events = i64::try_from(self.unconfirmed()).unwrap_or(i64::MAX);
-                let is_known = self.confirmed_ends().any(|(_, end)| end > 0);
-                rows.push(events.into(), [(views::KNOWN, is_known.into())])
-            }
-            _ => Err(Refusal::new(
-                RefusalKind::Unsupported,
-                format!("there is no view {name}"),
-            )),
-        };
-        filled.map(|()| rows.bag.snapshot())
-    }
-
-    fn token(&self) -> Result<Token, Refusal> {
-        let ends: Vec<_> = match self.is_rooted() {
-            true => self.reducer.frontier().into_iter().collect(),
-            false => self.reducer.heads().collect(),
-        };
-        let message = format!(
-            "this store has {} feeds, which is too many for one token",
-            ends.len()
-        );
-        Token::new(self.id, ends).ok_or_else(|| Refusal::new(RefusalKind::TooLarge, message))
-    }
-
-    fn has_reached(&self, read: &Read) -> Result<bool, Refusal> {
-        let invalid = |message: &str| Refusal::new(RefusalKind::Invalid, message);
-        let given = read.arguments.get(views::TOKEN_ARGUMENT);
-        let token = Token::from_bytes(given.and_then(Value::as_bytes).unwrap_or_default());
-        let token = token.map_err(|error| invalid(&error.to_string()))?;
-        if token.store() != self.id {
-            return Err(invalid("the token belongs to another store"));
+/// Returns the view called `name` as a tree.
+pub(super) fn named_view(
+    replica: &Replica,
+    bag: &Bag,
+    name: &str,
+    read: &Read,
+) -> Result<Snapshot, Refusal> {
+    let mut rows = Rows::default();
+    let filled = match name {
+        views::TOKEN => token(replica).and_then(|token| rows.push(bytes(token.as_bytes()), [])),
+        views::REACHED => has_reached(replica, read).and_then(|has| rows.push(has.into(), [])),
+        views::POLICIES => list_policies(&replica.reducer, bag, &mut rows),
+        views::CONFLICTS | views::CONFLICT_COUNT => {
+            return conflicts_view(&replica.reducer, bag, name, read);
         }
-        Ok(token.ends().iter().all(|(feed, end)| {
-            let (dot, id) = (Dot::new(*feed, end.seq), end.id);
-            self.reducer.reduced_upto(feed) >= end.seq && self.reducer.is_on_chain(&Dep { dot, id })
-        }))
-    }
-
-    fn list_policies(&self, bag: &Bag, rows: &mut Rows) -> Result<(), Refusal> {
-        for (pattern, policy) in PolicyBindings::of_root(bag.root().attributes()).iter() {
-            let is_known = self.reducer.policies().knows(policy);
-            let attributes = [
-                (views::PATH, pattern.as_str().into()),
-                (views::KNOWN, is_known.into()),
-            ];
-            rows.push(policy.as_str().into(), attributes)?;
+        views::CONFLICTS_CUT => return cut_view(replica.reducer.lacks_conflicts_upto()),
+        views::FILE_CONFLICTS_VERSION => {
+            let version = replica.reducer.file_conflicts_version();
+            rows.push(version.cast_signed().into(), [])
         }
-        Ok(())
+        views::UNCONFIRMED => {
+            let events = i64::try_from(replica.own.unconfirmed(&replica.feeds)).unwrap_or(i64::MAX);
+            let mut ends = replica.own.confirmed_ends(&replica.feeds);
+            let is_known = ends.any(|(_, end)| end > 0);
+            rows.push(events.into(), [(views::KNOWN, is_known.into())])
+        }
+        _ => Err(Refusal::new(
+            RefusalKind::Unsupported,
+            format!("there is no view {name}"),
+        )),
+    };
+    filled.map(|()| rows.bag.snapshot())
+}
+
+fn token(replica: &Replica) -> Result<Token, Refusal> {
+    let ends: Vec<_> = match replica.is_rooted() {
+        true => replica.reducer.frontier().into_iter().collect(),
+        false => replica.reducer.heads().collect(),
+    };
+    let message = format!(
+        "this store has {} feeds, which is too many for one token",
+        ends.len()
+    );
+    Token::new(replica.id, ends).ok_or_else(|| Refusal::new(RefusalKind::TooLarge, message))
+}
+
+fn has_reached(replica: &Replica, read: &Read) -> Result<bool, Refusal> {
+    let invalid = |message: &str| Refusal::new(RefusalKind::Invalid, message);
+    let given = read.arguments.get(views::TOKEN_ARGUMENT);
+    let token = Token::from_bytes(given.and_then(Value::as_bytes).unwrap_or_default());
+    let token = token.map_err(|error| invalid(&error.to_string()))?;
+    if token.store() != replica.id {
+        return Err(invalid("the token belongs to another store"));
     }
+    Ok(token.ends().iter().all(|(feed, end)| {
+        let (dot, id) = (Dot::new(*feed, end.seq), end.id);
+        replica.reducer.reduced_upto(feed) >= end.seq
+            && replica.reducer.is_on_chain(&Dep { dot, id })
+    }))
+}
+
+fn list_policies(reducer: &Reducer, bag: &Bag, rows: &mut Rows) -> Result<(), Refusal> {
+    for (pattern, policy) in PolicyBindings::of_root(bag.root().attributes()).iter() {
+        let is_known = reducer.policies().knows(policy);
+        let attributes = [
+            (views::PATH, pattern.as_str().into()),
+            (views::KNOWN, is_known.into()),
+        ];
+        rows.push(policy.as_str().into(), attributes)?;
+    }
+    Ok(())
 }
 
 /// Returns the tree [`views::CONFLICTS`] or [`views::CONFLICT_COUNT`].

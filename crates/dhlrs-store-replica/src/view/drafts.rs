@@ -4,12 +4,12 @@ use dhlrs_bag::{Bag, BranchBuilder, Content, Edit};
 use dhlrs_blob::BlobId;
 use dhlrs_clock::Stamp;
 use dhlrs_document::blob_of;
-use dhlrs_feed::{Cell, Event, Payload, TreeOp};
+use dhlrs_feed::{Cell, Event, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 
-use crate::drafts::returned::op_of;
-use crate::queries::event_row::path_of;
+use crate::event_row::path_of;
+use crate::parts::drafts::op_of;
 use crate::view::ReplicaView;
 
 impl<'a> ReplicaView<'a> {
@@ -17,8 +17,7 @@ impl<'a> ReplicaView<'a> {
     /// acknowledged, but later became invalid.
     pub fn draft_events(self) -> impl Iterator<Item = &'a Event> {
         let replica = self.replica().into_iter();
-        let drafts = replica.flat_map(|replica| replica.drafts.values());
-        drafts.flat_map(|draft| &draft.events)
+        replica.flat_map(|replica| replica.drafts.events())
     }
 
     /// Returns the events of the drafts that wait for the user of this replica: this replica's drafts, and the drafts
@@ -26,7 +25,7 @@ impl<'a> ReplicaView<'a> {
     pub fn own_draft_events(self) -> impl Iterator<Item = &'a Event> {
         self.replica().into_iter().flat_map(|replica| {
             let key = replica.key();
-            let drafts = replica.drafts.iter();
+            let drafts = replica.drafts.pending.iter();
             let own =
                 drafts.filter(move |((feed, _), draft)| feed.author == key || draft.is_returned());
             own.flat_map(|(_, draft)| &draft.events)
@@ -56,19 +55,16 @@ impl<'a> ReplicaView<'a> {
     /// Returns the path of the bag node that an event changes. For a share, this is the path of the merged value.
     #[must_use]
     pub fn changed_path(self, event: &Event) -> Option<String> {
-        let Payload::Tree(op) = &event.payload else {
-            return None;
-        };
-        Some(path_of(
-            &self.state.head.bag,
-            Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder),
-        ))
+        let node = op_of(event)?.node();
+        let node = Reducer::as_share(node).map_or(node, |(_, holder)| holder);
+        Some(path_of(&self.state.head.bag, node))
     }
 
     /// Returns a number that changes whenever this replica attaches a file.
     #[must_use]
     pub fn own_files_version(self) -> u64 {
-        self.replica().map_or(0, |own| own.own_files_version)
+        self.replica()
+            .map_or(0, |replica| replica.own.files_version)
     }
 
     /// Returns the files that this replica has attached after a timestamp, each with the timestamp of its event. It visits

@@ -7,8 +7,9 @@ use dhlrs_path::NodeName;
 use dhlrs_reducer::Verdict;
 use dhlrs_wire::ContactState;
 
-use crate::control::membership::Standing;
-use crate::replica::Feeds;
+use crate::membership::Standing;
+use crate::parts::feeds::Feeds;
+use crate::replicated::Replicated;
 use crate::view::ReplicaView;
 
 /// The reason why the writes of a replica reach no peer until the replica receives a new invitation.
@@ -45,12 +46,12 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn events_apart(self, link: FeedLinkId) -> Option<u64> {
         let replica = self.replica()?;
-        let Feeds::Gossiping(machine) = &replica.feeds else {
+        let Feeds::Gossiping(anti_entropy) = &replica.feeds else {
             return None;
         };
-        let lag = machine.lag_of(link).filter(|lag| lag.is_known)?;
+        let lag = anti_entropy.lag_of(link).filter(|lag| lag.is_known)?;
         // Local events that are not signed yet are in no feed.
-        let unsigned = replica.own.as_ref().map_or(0, |own| {
+        let unsigned = replica.own.current.as_ref().map_or(0, |own| {
             let signed = replica.feeds.set().head(own.writer.feed());
             own.writer.head().seq.saturating_sub(signed.seq)
         });
@@ -61,7 +62,7 @@ impl<'a> ReplicaView<'a> {
     /// fork.
     #[must_use]
     pub fn cut_off(self) -> Option<CutOff> {
-        if self.replica()?.standing()? == Standing::Revoked {
+        if self.replica()?.membership().standing()? == Standing::Revoked {
             return Some(CutOff::Revoked);
         }
         let has = |state| {
@@ -79,19 +80,19 @@ impl<'a> ReplicaView<'a> {
     #[must_use]
     pub fn is_on_other_branch(self, link: FeedLinkId) -> bool {
         let feeds = self.replica().map(|own| &own.feeds);
-        matches!(feeds, Some(Feeds::Gossiping(machine)) if machine.is_on_other_branch(link))
+        matches!(feeds, Some(Feeds::Gossiping(anti_entropy)) if anti_entropy.is_on_other_branch(link))
     }
 
     /// Compares this replica with the replica at the other end of a link. `O(feeds in which they differ)`.
     #[must_use]
     pub fn contact_state(self, link: FeedLinkId) -> ContactState {
-        let Some(Feeds::Gossiping(machine)) = self.replica().map(|own| &own.feeds) else {
+        let Some(Feeds::Gossiping(anti_entropy)) = self.replica().map(|own| &own.feeds) else {
             return ContactState::Unknown;
         };
         match self.events_apart(link) {
-            _ if machine.is_on_other_branch(link) => ContactState::CutOff,
+            _ if anti_entropy.is_on_other_branch(link) => ContactState::CutOff,
             None => ContactState::Unknown,
-            Some(0) if !machine.expects_feeds(link) => ContactState::InSync,
+            Some(0) if !anti_entropy.expects_feeds(link) => ContactState::InSync,
             Some(_) => ContactState::NotInSync,
         }
     }
@@ -105,7 +106,7 @@ impl<'a> ReplicaView<'a> {
         if self.cut_off() == Some(CutOff::Forked) {
             return confirmed.clear();
         }
-        let Feeds::Gossiping(machine) = &replica.feeds else {
+        let Feeds::Gossiping(anti_entropy) = &replica.feeds else {
             return;
         };
         if self
@@ -115,12 +116,12 @@ impl<'a> ReplicaView<'a> {
         {
             return;
         }
-        for feed in replica.written.keys() {
-            let heard = machine.heard_upto(feed);
+        for feed in replica.own.written.keys() {
+            let heard = anti_entropy.heard_upto(feed);
             let end = confirmed.entry(*feed).or_default();
             // Our signed batches beyond the feed's head wait until the peer reports its position, so they have not been
             // compared yet.
-            if heard > *end || heard < machine.feeds().head(feed).seq {
+            if heard > *end || heard < anti_entropy.feeds().head(feed).seq {
                 *end = heard;
             }
         }
@@ -132,7 +133,7 @@ impl<'a> ReplicaView<'a> {
         confirmed: &'a BTreeMap<FeedId, u64>,
     ) -> impl Iterator<Item = &'a Event> {
         let own = self.replica().into_iter().flat_map(move |replica| {
-            replica.written.iter().flat_map(move |(feed, last)| {
+            replica.own.written.iter().flat_map(move |(feed, last)| {
                 replica
                     .reducer
                     .events_of(feed, confirmed.get(feed).copied().unwrap_or(0))
@@ -148,20 +149,21 @@ impl<'a> ReplicaView<'a> {
     /// Whether this process has written events that no peer has confirmed.
     #[must_use]
     pub fn has_unconfirmed_writes(self) -> bool {
-        matches!(self.own, Some(own) if own.has_written && own.replica.unconfirmed() > 0)
+        matches!(self.own, Some(Replicated { replica, has_written: true, .. }) if replica.own.unconfirmed(&replica.feeds) > 0)
     }
 
     /// Whether a connected peer lacks events of this replica, or may lack them because it has not answered yet.
     #[must_use]
     pub fn owes_events(self) -> bool {
-        let Some(Feeds::Gossiping(machine)) = self.replica().map(|own| &own.feeds) else {
+        let Some(Feeds::Gossiping(anti_entropy)) = self.replica().map(|own| &own.feeds) else {
             return false;
         };
         let peers = self.neighbours.iter();
-        let mut peers =
-            peers.filter(|(link, met)| !met.lacks_store && !machine.is_on_other_branch(**link));
+        let mut peers = peers
+            .filter(|(link, met)| !met.lacks_store && !anti_entropy.is_on_other_branch(**link));
         peers.any(|(link, _)| {
-            machine.lag_of(*link).is_some_and(|lag| lag.behind > 0) || self.has_unconfirmed_writes()
+            anti_entropy.lag_of(*link).is_some_and(|lag| lag.behind > 0)
+                || self.has_unconfirmed_writes()
         })
     }
 
@@ -173,10 +175,10 @@ impl<'a> ReplicaView<'a> {
             return false;
         };
         // `events_apart` does not count feeds of which this replica has no events yet.
-        matches!(&replicated.replica.feeds, Feeds::Gossiping(machine) if machine.is_whole())
+        matches!(&replicated.replica.feeds, Feeds::Gossiping(anti_entropy) if anti_entropy.is_whole())
             && self.state.tickets.is_idle()
-            && !replicated.will_write_again()
-            && !replicated.is_returning()
+            && !replicated.merges.will_reapply(&replicated.replica)
+            && !replicated.rejoin.is_pending()
             && self.cut_off() != Some(CutOff::Forked)
             && self
                 .neighbours
@@ -202,7 +204,7 @@ impl<'a> ReplicaView<'a> {
         let (Some(replicated), true) = (self.own, self.state.is_open()) else {
             return None;
         };
-        Some(match replicated.returning.old_copies.as_deref() {
+        Some(match replicated.rejoin.old_replicas.as_deref() {
             None => ReturnProgress::NotBegun,
             Some([]) if !self.state.tickets.has_records() => ReturnProgress::Done,
             Some(_) => ReturnProgress::Waiting,

@@ -39,7 +39,7 @@ pub(crate) fn begin_attribution(
 ) -> Option<Origin> {
     #[cfg(feature = "replicated")]
     if let Kind::Replicated(own) = &mut *kind {
-        own.replica.appended = None;
+        own.replica.clear_appended();
     }
     if !kind.is_replica() {
         state.checks.principal.clone_from(&principal);
@@ -60,7 +60,7 @@ pub(crate) fn end_attribution(state: &mut State, kind: &Kind, origin: Option<Ori
     attributions.principal = None;
     #[cfg(feature = "replicated")]
     if let Some(origin) = origin
-        && let Some((first, last)) = kind.replica().and_then(|replica| replica.appended)
+        && let Some((first, last)) = kind.replica().and_then(|replica| replica.appended())
     {
         attributions.note(origin, first, last);
         if !state.config.logged {

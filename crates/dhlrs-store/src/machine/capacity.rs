@@ -43,7 +43,7 @@ pub(crate) fn memory_remark(kind: &Kind) -> &'static str {
             ". This replica frees history only by compaction, which needs the root-key node and all writers: connect them, or see `dhlrs evict --help`"
         }
         #[cfg(feature = "replicated")]
-        Kind::Replicated(own) if own.replica.replication.retains_all => {
+        Kind::Replicated(own) if own.replica.retains_all() => {
             ". This replica keeps all history, so a removal frees only a part of its memory: end retain=all with `dhlrs setup drop retain STORE`, and restart without it"
         }
         #[cfg(feature = "replicated")]

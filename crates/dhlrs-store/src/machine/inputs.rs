@@ -62,7 +62,7 @@ pub(crate) fn take(
             }
             #[cfg(feature = "replicated")]
             if let Kind::Replicated(own) = &mut *writer.kind {
-                own.lanes.cancel(id);
+                own.cancel_read(id);
             }
         }
         Input::Credit { id, changes } => {
@@ -169,9 +169,7 @@ pub(crate) fn finish(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
     advance_sweep(writer.state, writer.kind, out);
     #[cfg(feature = "replicated")]
     if let Kind::Replicated(own) = &mut *writer.kind {
-        own.check_clock(now, out);
-        own.warn_of_merging(out);
-        own.warn_of_growth(out);
+        own.warn(now, out);
     }
     writer.kind.note_time(now);
     writer.serving.forwards.finish_step(writer.state, out);

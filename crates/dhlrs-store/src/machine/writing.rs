@@ -292,7 +292,7 @@ impl Writer<'_> {
                 Kind::Replicated(own) => {
                     let bindings = PolicyBindings::of_root(head.bag.root().attributes());
                     let policy = bindings.policy_at(&head.bag.stored_node(path)?.path())?;
-                    let merges = own.replica.reducer.policies().merges_text(policy);
+                    let merges = own.replica.reducer().policies().merges_text(policy);
                     merges.then(|| dhlrs_policy::rebase_text(base, saved, stored))
                 }
                 _ => None,

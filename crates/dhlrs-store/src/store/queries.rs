@@ -68,7 +68,7 @@ impl Store {
     pub fn id(&self) -> StoreId {
         match &self.kind {
             #[cfg(feature = "replicated")]
-            Kind::Replicated(own) => own.replica.id,
+            Kind::Replicated(own) => own.replica.id(),
             _ => self.state.config.store_id(),
         }
     }

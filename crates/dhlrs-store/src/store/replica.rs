@@ -38,7 +38,7 @@ impl Store {
     /// up with a peer.
     pub fn return_from(&mut self, old_copies: Vec<OldCopy>) {
         if let Kind::Replicated(replicated) = &mut self.kind {
-            replicated.returning.old_copies = Some(old_copies);
+            replicated.return_from(old_copies);
         }
     }
 }

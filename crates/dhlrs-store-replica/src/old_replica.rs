@@ -9,6 +9,8 @@ use dhlrs_reducer::{Logged, MissingWrite, Verdict};
 use dhlrs_store_core::durable::draft::{Draft, DraftId};
 use dhlrs_wire::DraftCause;
 
+use crate::drafts::eligibility::drop_overtaken;
+use crate::drafts::moved_adds::move_adds;
 use crate::drafts::returned::returned_drafts;
 use crate::replica::Replica;
 use crate::salvage::Salvage;
@@ -37,26 +39,26 @@ enum Transaction {
 
 impl OldCopy {
     pub fn new(mut replica: Replica, bag: &Bag) -> Self {
-        replica.drop_overtaken(bag, false);
-        replica.move_adds();
-        let drafts = std::mem::take(&mut replica.drafts).into_iter();
+        drop_overtaken(&mut replica, bag, false);
+        move_adds(&mut replica);
+        let drafts = std::mem::take(&mut replica.drafts.pending).into_iter();
         let returned = drafts.flat_map(|((feed, _), draft)| {
             let content = draft.saying().map(|own| (own.stamp, own.payload.clone()));
             returned_drafts(feed.author, draft.why, content.collect())
         });
-        replica.drafts = returned.collect();
+        replica.drafts.pending = returned.collect();
         Self(Box::new(replica))
     }
 
     #[must_use]
     pub fn root(&self) -> Option<PublicKey> {
-        self.0.feeds.set().control().map(|log| *log.root())
+        self.0.feeds.root()
     }
 
     /// Whether this is the replica of the root-key node, and its control log continues.
     #[must_use]
     pub fn keeps_control(&self) -> bool {
-        self.0.keeps_control() && self.0.reducer.control_number() > 0
+        self.0.feeds.keeps_control() && self.0.reducer.control_number() > 0
     }
 
     /// For a store without a root key: returns the batches of a new log that contains all events and drafts. A process
@@ -84,7 +86,7 @@ impl OldCopy {
 
         let mut differences = Differences::default();
         for ((FeedId { author, .. }, _), writes) in transactions {
-            let is_revoked = old.is_revoked(&author) || new.is_revoked(&author);
+            let is_revoked = old.feeds.is_revoked(&author) || new.feeds.is_revoked(&author);
             let is_safe = writes.iter().all(|write| write.is_safe);
             let (list, why) = match (is_revoked, is_safe && author == old.key()) {
                 (true, _) => (&mut differences.drafts, DraftCause::Revoked),
@@ -96,9 +98,9 @@ impl OldCopy {
                 .map(|own| (own.origin.stamp, own.payload));
             list.extend(returned_drafts(author, why, content.collect()));
         }
-        differences.drafts.extend(old.drafts.clone());
+        differences.drafts.extend(old.drafts.pending.clone());
         for list in [&mut differences.again, &mut differences.drafts] {
-            list.retain(|(id, _)| !new.drafts.contains_key(id));
+            list.retain(|(id, _)| !new.drafts.pending.contains_key(id));
             list.sort_by_key(|(_, draft)| draft.events.first().map(|event| event.stamp));
         }
         differences
@@ -107,7 +109,7 @@ impl OldCopy {
     /// Returns the number of control records that both replicas share. The id of a record covers the store, and all
     /// records that precede it.
     fn common_records(&self, new: &Replica) -> u64 {
-        let logs = self.0.feeds.set().control().zip(new.feeds.set().control());
+        let logs = self.0.feeds.control().zip(new.feeds.control());
         logs.map_or(0, |(old, new)| {
             let is_common = |number: &u64| old.id_at(*number) == new.id_at(*number);
             (1..=old.number()).rfind(is_common).unwrap_or(0)

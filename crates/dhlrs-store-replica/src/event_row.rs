@@ -47,7 +47,7 @@ pub(crate) fn event_rows<'a>(
 
 /// Returns a row of an event as a caller with a scope sees it. `None`: the bag node was outside of the scope when the event
 /// was written, or the row would name a path outside of it.
-pub(super) fn row_in_scope(
+pub(crate) fn row_in_scope(
     paths: &PastPaths,
     event: &Event,
     mut row: EventRow,

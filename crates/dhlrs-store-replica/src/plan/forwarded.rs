@@ -55,8 +55,8 @@ impl Joined {
             edits.push(edit.clone());
         }
         let mut replaced = Vec::new();
-        for place in removals.into_values() {
-            let edit = &mut edits.get_mut(place)?.edit;
+        for index in removals.into_values() {
+            let edit = &mut edits.get_mut(index)?.edit;
             if let Some(node) = content.node(edit.path()) {
                 *edit = replacement(node);
                 replaced.push(node.path());

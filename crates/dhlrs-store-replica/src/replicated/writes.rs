@@ -1,44 +1,47 @@
-//! Local (*own*) events, which this replica writes for a write request or automatically. This module logs and signs the
-//! events, and notifies subscribers.
+//! The steps of a write at a replica: planning its events, writing them, and signing them with their commit group.
 
-use dhlrs_bag::{Changes, Edit, Meta};
+use dhlrs_bag::document::{Action, ImportMode};
+use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_feed::{Payload, Run, RunError};
+use dhlrs_feed::{Payload, Run};
 use dhlrs_resolver::Bound;
-use dhlrs_store_core::durable::draft::DraftId;
-use dhlrs_store_core::durable::record::{OwnChange, Record};
 use dhlrs_store_core::edits::cause;
 use dhlrs_store_core::planted::WriteFault;
 use dhlrs_store_core::request::Caller;
-use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::head::Head;
-use dhlrs_store_core::write::apply::{Decided, Wrote};
+use dhlrs_store_core::write::apply::Decided;
 use dhlrs_store_core::write::order::Ordered;
 use dhlrs_store_core::write::size_limit::Room;
-use dhlrs_wire::{Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Intent, Refusal, RefusalCause, RefusalKind};
 
+use crate::first_catch_up::note_caught_up;
 use crate::plan::{Plan, Planner};
+use crate::recorder::{Recorder, ReplicaContext};
 use crate::replica::reduced_at;
-use crate::replicated::{ReplicaContext, Replicated};
-use crate::writing::Unwritten;
-
-/// Stops writes after local events could not be written. The state in memory is invalid then, and the log has to be
-/// read again.
-pub(crate) fn cannot_write(state: &mut State, error: &RunError) -> Refusal {
-    state.defect = Some(format!("cannot write this node's events: {error}"));
-    state.unavailable()
-}
-
-impl Unwritten {
-    fn into_refusal(self, state: &mut State) -> Refusal {
-        match self {
-            Self::Refused(refusal) => refusal,
-            Self::Broken(error) => cannot_write(state, &error),
-        }
-    }
-}
+use crate::replicated::Replicated;
 
 impl Replicated {
+    /// Refuses a caller's write that depends on a missing bag node, until the replica has caught up.
+    pub fn check_caught_up(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        intent: &Intent,
+    ) -> Result<(), Refusal> {
+        let is_joining = self.inbound.join.is_fetching();
+        note_caught_up(&mut self.replica, cx.state, cx.neighbours, is_joining);
+        if !self.is_incomplete(cx.state)
+            || !intent.is_of_caller()
+            || !intent.edits.iter().any(needs_missing)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "{} has never caught up with a peer, so it cannot tell whether a bag node is missing: sync it first",
+            cx.state.address
+        );
+        Err(Refusal::new(RefusalKind::Unavailable, message).with_cause(RefusalCause::NotCaughtUp))
+    }
+
     /// Tries the edits on a fork of the tree, and writes the result as events. The actual changes are known only when
     /// the events are applied to the tree.
     pub fn order(
@@ -89,7 +92,8 @@ impl Replicated {
             saved_behind,
         } = planner.plan(&self.replica, cx.state)?;
         if let Some(feed) = saved_behind {
-            self.save_as_drafts(cx, now, feed, transactions, planner.room)?;
+            let mut recorder = self.recorder(cx, now);
+            recorder.save_as_drafts(feed, transactions, planner.room)?;
             ordered.changes.clear();
             ordered.is_drafted = true;
             return Ok((ordered, Decided::Ops(Vec::new())));
@@ -105,10 +109,9 @@ impl Replicated {
             bag, materialised, ..
         } = &mut state.head;
         let (replica, bindings) = (&mut self.replica, &state.config.bindings);
-        replica.share_writer = Some(share_writer);
-        if let Some(path) = replacements
-            .outranked
-            .filter(|_| cause::is_copy(&planner.intent.cause))
+        replica.shares.writer = Some(share_writer);
+        if let Some(path) = replacements.outranked
+            && cause::is_copy(&planner.intent.cause)
         {
             self.merge_warnings.note_outranked_copy(&path);
         }
@@ -119,7 +122,7 @@ impl Replicated {
         };
         if transactions.is_empty() {
             ordered.changes = bag.apply(&local, revision);
-            self.save_repeats(state, repeated, repeats);
+            self.merges.repeats.save(replica, state, repeated, repeats);
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
         let (now_ms, replaced) = (reduced_at(now), replacements.by_difference);
@@ -132,7 +135,7 @@ impl Replicated {
         };
         ordered.changes = bag.apply(&local, revision);
         if let Some(grant) = planner.grant {
-            replica.caller_bytes.add(grant, caller_bytes);
+            replica.grants.caller_bytes.add(grant, caller_bytes);
         }
         let (changes, lost) = replica.show_own(now_ms, replaced.clone(), bag, revision);
         self.merge_warnings
@@ -154,7 +157,7 @@ impl Replicated {
         materialised.extend(&materialised_now);
         ordered.materialised = materialised_now;
         self.has_written = true;
-        self.save_repeats(state, repeated, repeats);
+        self.merges.repeats.save(replica, state, repeated, repeats);
         Ok((
             ordered,
             Decided::Events {
@@ -174,100 +177,27 @@ impl Replicated {
         now: Time,
         removes: Vec<Vec<Payload>>,
     ) -> Result<(), Refusal> {
-        removes.into_iter().try_for_each(|transaction| {
-            self.write_own(cx, now, Meta::default(), vec![transaction], Vec::new())
-        })
+        let mut recorder = self.recorder(cx, now);
+        let mut removes = removes.into_iter();
+        removes.try_for_each(|transaction| recorder.write_plain(vec![transaction]))
     }
 
-    /// Logs local events. Their signed batches are sent once the batches are on disk.
-    fn log_own(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        change: OwnChange,
-        runs: Vec<Run>,
-    ) {
-        cx.state.log(&Record::Own(Box::new(change)));
-        self.note_signed(cx, now, runs);
-    }
-
-    /// Records the signed batches of the local events in the open commit group. The batches are sent once they are on
-    /// disk.
+    /// Records the signed batches of the local events in the open commit group.
     pub fn note_signed(&mut self, cx: &mut ReplicaContext<'_>, now: Time, runs: Vec<Run>) {
-        for run in runs {
-            self.note_unheard(cx, now, &run);
-            cx.state.tickets.signed(run);
+        self.recorder(cx, now).note_signed(runs);
+    }
+
+    /// Applies the pending feed closures, as a checkpoint requires.
+    pub fn apply_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+        let mut recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
+        self.inbound.closures.apply(&mut recorder);
+    }
+
+    /// Logs the merge functions in the commit group of the first share.
+    pub fn note_first_share(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+        if self.replica.shares.merged_by.is_none() && self.replica.reducer.has_shares() {
+            self.recorder(cx, now).log_functions(false);
         }
-    }
-
-    /// Appends transactions to our feed without an intent, preceded by their dependencies. Logs them, and notifies
-    /// subscribers of their changes. `applies` lists the drafts that these transactions reapply. This function sets the
-    /// revision of `meta`.
-    ///
-    /// # Errors
-    ///
-    /// Fails without changing anything if the replica may not write, or if the events do not fit one record.
-    pub(crate) fn write_own(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        meta: Meta,
-        transactions: Vec<Vec<Payload>>,
-        applies: Vec<DraftId>,
-    ) -> Result<(), Refusal> {
-        let random = cx.state.random();
-        let transactions = self.replica.below_grant(transactions);
-        (self.replica).may_write(&cx.state.config.name, &cx.state.head.bag, &transactions)?;
-        let mut room = Room::new(cx.state.config.logged);
-        room.take(&(cx.state.head.next_revision(), &meta, &applies))?;
-        let wrote = self.replica.write(now, transactions, random, room);
-        let wrote = wrote.map_err(|error| error.into_refusal(cx.state))?;
-        self.take_in_own(cx, now, meta, wrote, applies);
-        Ok(())
-    }
-
-    /// Applies local events to the tree, logs them, and notifies subscribers of their changes.
-    pub(crate) fn take_in_own(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        meta: Meta,
-        wrote: Wrote,
-        applies: Vec<DraftId>,
-    ) {
-        let before = cx
-            .committer
-            .tree_before(&cx.state.head, meta.reason.as_deref());
-        let revision = cx.state.head.next_revision();
-        let now_ms = reduced_at(now);
-        let bag = &mut cx.state.head.bag;
-        let (list, lost) = self.replica.show_own(now_ms, Vec::new(), bag, revision);
-        self.replica.forget_drafts(applies.iter().copied());
-        let meta = Meta {
-            revision: match list.is_empty() {
-                true => cx.state.head.revision,
-                false => revision,
-            },
-            ..meta
-        };
-        cx.state.head.revision = meta.revision;
-        let change = OwnChange {
-            meta: meta.clone(),
-            transaction: false,
-            now_ms,
-            begins: wrote.begins,
-            written: wrote.written,
-            materialised: Vec::new(),
-            answer: None,
-            applies,
-        };
-        self.log_own(cx, now, change, wrote.runs);
-        let changes = Changes {
-            meta,
-            list,
-            transaction: false,
-        };
-        cx.committer.notify(cx.state, changes, lost, before);
     }
 
     /// Signs the unsigned events if signing is due. Every acknowledged event is signed, so a clone of the disk has no
@@ -276,20 +206,19 @@ impl Replicated {
         let is_due = match cx.state.config.logged {
             true => cx.state.tickets.is_due(),
             false => {
-                let due = self.replica.own.as_ref().and_then(|own| own.writer.due());
+                let own = self.replica.own.current.as_ref();
+                let due = own.and_then(|own| own.writer.due());
                 due.is_some_and(|due| now.has_reached(due))
             }
         };
         if is_due {
-            self.seal(cx, now);
+            self.recorder(cx, now).seal();
         }
     }
+}
 
-    pub fn seal(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
-        if let Some(sealed) = self.replica.seal(now) {
-            self.note_unheard(cx, now, &sealed.run);
-            cx.state.log(&Record::Sealed(sealed.record));
-            cx.state.tickets.signed(sealed.run);
-        }
-    }
+fn needs_missing(step: &GuardedEdit) -> bool {
+    step.precondition == Some(Precondition::Missing)
+        || matches!(&step.edit, Edit::Document { action, .. }
+            if matches!(&**action, Action::Import(part) if part.rules.mode == ImportMode::IfMissing))
 }

@@ -6,7 +6,7 @@ use dhlrs_reducer::Reducer;
 use dhlrs_store_core::write::order::Edits;
 use dhlrs_wire::{Extra, Refusal, RefusalKind};
 
-use crate::writing::EVENT_HEAD_BYTES_MAX;
+use crate::replica::writing::EVENT_HEAD_BYTES_MAX;
 
 /// The maximum size of the Removes that follow a large removal. They join its commit group, and the log takes 64 MiB at once.
 const LATER_REMOVES_BYTES_MAX: usize = 48 << 20;
