@@ -15,14 +15,14 @@ use crate::log::control::{Closed, Control};
 use crate::log::delivery::{Delivery, Parked, Waits};
 use crate::log::packed::Packed;
 use crate::log::step::{DeliveryStep, StepKind};
-use crate::log::tail::{Branch, Hand, Tail};
+use crate::log::tail::{Branch, ShrinkCursor, Tail};
 use crate::tree::pages::IS_EAGER;
 use crate::tree::state_hash::{StateHash, Sum};
 use crate::tree::world::World;
 use crate::view::conflict_index::ConflictIndex;
 use crate::view::merged_values::MergedValues;
 use crate::view::previous_head::{Before, Reset};
-use crate::view::{NodeView, Told, ViewChanges};
+use crate::view::{NodeView, OpKind, ViewChanges};
 
 /// Events examined per call of `shrink`: about 1 ms. A reader that repeatedly scans all events has to unpack this many
 /// again after each call.
@@ -53,7 +53,7 @@ pub struct Reducer {
     pub(crate) tried: Option<Box<TriedBase>>,
     /// The stored events that are not in the compacted snapshot.
     pub(crate) tail: Tail,
-    hand: Hand,
+    cursor: ShrinkCursor,
     /// The feeds that the next delivery will try to advance.
     // Invariant: sorted, without duplicates.
     pub(crate) waiting: Vec<FeedId>,
@@ -73,7 +73,7 @@ pub struct Reducer {
     reduced_again: u64,
     /// Invalid events that were found before `head` was last rebuilt. Kept until [`Reducer::take_void`] returns them.
     void: Vec<(Event, EventId)>,
-    told: SmallVec<(NodeId, Told), 1>,
+    applied_ops: SmallVec<(NodeId, OpKind), 1>,
     pub(crate) head: World,
     pub(crate) control: Control,
     /// For each feed, the sequence number up to which events are applied even if their timestamps are in the future.
@@ -124,7 +124,7 @@ impl Reducer {
             retains_all: false,
             records: BTreeMap::new(),
             tail: Tail::new(),
-            hand: Hand::default(),
+            cursor: ShrinkCursor::default(),
             waiting: Vec::new(),
             step: None,
             parked: Parked::default(),
@@ -133,7 +133,7 @@ impl Reducer {
             before: None,
             reduced_again: 0,
             void: Vec::new(),
-            told: SmallVec::new(),
+            applied_ops: SmallVec::new(),
             marked_nodes: base.tree.nodes.len(),
             head: base.clone(),
             control: base_control.clone(),
@@ -163,14 +163,14 @@ impl Reducer {
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
-        let came = self.store(events, now_ms);
-        self.reduce_stored(&came, records, now_ms)
+        let arrived = self.store(events, now_ms);
+        self.reduce_stored(&arrived, records, now_ms)
     }
 
-    /// `came` lists the feeds that have new events.
+    /// `arrived` lists the feeds that have new events.
     pub(crate) fn reduce_stored(
         &mut self,
-        came: &[FeedId],
+        arrived: &[FeedId],
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
@@ -178,14 +178,14 @@ impl Reducer {
         let records: Vec<_> = records.into_iter().filter(unseen).collect();
         if !records.is_empty() {
             // Retry delayed events: a future timestamp no longer delays an event that a new compaction point covers.
-            self.try_all_again();
+            self.retry_all();
             self.records.extend(records);
         }
         self.deliver(now_ms);
         while self.follow_next_record() {
             self.deliver(now_ms);
         }
-        self.pack(came);
+        self.pack(arrived);
         let changes = self.settle();
         if IS_EAGER {
             self.pack_pages();
@@ -207,9 +207,9 @@ impl Reducer {
     /// [`Reducer::reduce`] returns their changes; until then, do not read the view. Passing a large batch in parts
     /// keeps each part in the CPU cache.
     pub fn take_in(&mut self, events: impl IntoIterator<Item = (Event, EventId)>, now_ms: u64) {
-        let came = self.store(events, now_ms);
+        let arrived = self.store(events, now_ms);
         self.deliver(now_ms);
-        self.pack(&came);
+        self.pack(&arrived);
     }
 
     /// Adds events to the tail, and returns their feeds.
@@ -219,13 +219,13 @@ impl Reducer {
         now_ms: u64,
     ) -> SmallVec<FeedId, 1> {
         // The bag nodes of changes that are not reported yet will be looked up again.
-        if self.told.is_empty() {
+        if self.applied_ops.is_empty() {
             self.head.tree.nodes.age();
         }
         // Fast path: usually no feed waits, and the next event can be applied immediately.
         let is_due =
             |held: &BTreeSet<(u64, FeedId)>| held.first().is_some_and(|(at, _)| *at <= now_ms);
-        let mut is_calm = !self.is_rooted
+        let mut is_fast_path = !self.is_rooted
             && self.step.is_none()
             && self.waiting.is_empty()
             && !is_due(&self.held);
@@ -233,7 +233,7 @@ impl Reducer {
         // Cached from the previous event: the feed id, the feed's last compacted sequence number, and the feed's
         // uncompacted events.
         let mut into: Option<(FeedId, u64, &mut Branch)> = None;
-        let mut came: SmallVec<FeedId, 1> = SmallVec::new();
+        let mut arrived: SmallVec<FeedId, 1> = SmallVec::new();
         for stored in events {
             let (event, id) = &stored;
             let dot = event.dot;
@@ -244,7 +244,7 @@ impl Reducer {
                 }
                 let branch = self.tail.entry(dot.feed);
                 let branch = branch.or_insert_with(|| Branch::after(after));
-                came.push(dot.feed);
+                arrived.push(dot.feed);
                 into = Some((dot.feed, after, branch));
             }
             let Some((_, after, branch)) = &mut into else {
@@ -253,18 +253,18 @@ impl Reducer {
             if dot.seq <= *after {
                 continue;
             }
-            is_calm = is_calm
+            is_fast_path = is_fast_path
                 && !self.parked.awaits(dot.feed)
                 && visible.is_none_or(|visible| event.stamp <= visible)
                 && branch.ends_before(dot.seq)
                 && self.head.write_over(&self.control, event, *id);
             branch.insert(stored);
-            match is_calm {
+            match is_fast_path {
                 true => self.released.advance(dot),
                 false => wait(&mut self.waiting, dot.feed),
             }
         }
-        came
+        arrived
     }
 
     /// Packs the applied events of these feeds.
@@ -315,7 +315,7 @@ impl Reducer {
             is_cut |= self.head.seq(&feed) > seq;
             // This feed gets no more events, so the feeds that wait for its events are retried.
             let woken = self.parked.wake(feed, u64::MAX);
-            woken.into_iter().for_each(|feed| self.try_again(feed));
+            woken.into_iter().for_each(|feed| self.retry(feed));
         }
         self.reduce_again(is_cut, now_ms)
     }
@@ -333,21 +333,21 @@ impl Reducer {
         self.reduce([], [], now_ms)
     }
 
-    pub(crate) fn try_again(&mut self, feed: FeedId) {
+    pub(crate) fn retry(&mut self, feed: FeedId) {
         wait(&mut self.waiting, feed);
     }
 
-    fn try_all_again(&mut self) {
+    fn retry_all(&mut self) {
         self.waiting = self.tail.keys().copied().collect();
         self.parked = Parked::default();
         self.held.clear();
     }
 
     pub(crate) fn deliver(&mut self, now_ms: u64) {
-        self.note_told();
+        self.collect_applied_ops();
         while let Some((_, feed)) = self.held.first().copied().filter(|(at, _)| *at <= now_ms) {
             self.held.pop_first();
-            self.try_again(feed);
+            self.retry(feed);
         }
         if self.waiting.is_empty() && !self.is_rebuilt {
             return;
@@ -400,8 +400,8 @@ impl Reducer {
         };
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
-            true => self.head.tree.told.clear(),
-            false => self.note_told(),
+            true => self.head.tree.applied_ops.clear(),
+            false => self.collect_applied_ops(),
         }
         for feed in &taken {
             self.released.advance(Dot::new(*feed, self.head.seq(feed)));
@@ -412,11 +412,11 @@ impl Reducer {
         self.waiting = from;
     }
 
-    fn note_told(&mut self) {
-        let told = &mut self.head.tree.told;
-        match self.told.is_empty() {
-            true => std::mem::swap(&mut self.told, told),
-            false => self.told.append(told),
+    fn collect_applied_ops(&mut self) {
+        let applied_ops = &mut self.head.tree.applied_ops;
+        match self.applied_ops.is_empty() {
+            true => std::mem::swap(&mut self.applied_ops, applied_ops),
+            false => self.applied_ops.append(applied_ops),
         }
     }
 
@@ -434,7 +434,7 @@ impl Reducer {
             return false;
         };
         self.control.follow(&record);
-        self.try_all_again();
+        self.retry_all();
         match record {
             ControlRecord::Open { .. } => {}
             ControlRecord::Close { .. } => self.rebuild(Reset::Withdrawal),
@@ -452,7 +452,7 @@ impl Reducer {
         self.void.append(&mut self.head.void);
         let replaced = std::mem::replace(&mut self.head, self.base.clone());
         self.before = Some(Before::replacing(self.before.take(), replaced, reset));
-        self.try_all_again();
+        self.retry_all();
         self.is_rebuilt = true;
     }
 
@@ -519,7 +519,7 @@ impl Reducer {
             nodes,
             has_new_fields,
             written: SmallVec::new(),
-            told: std::mem::take(&mut self.told),
+            applied_ops: std::mem::take(&mut self.applied_ops),
             merged_conflicts: holders,
             replaced: Vec::new(),
         };
@@ -548,12 +548,13 @@ impl Reducer {
         self.base.tree.nodes.pages.pack_surplus();
         self.head.tree.nodes.age();
         let feeds = &mut self.head.feeds;
-        let tell = |packed: &Packed| {
+        let on_packed = |packed: &Packed| {
             if let Some(progress) = feeds.get_mut(packed.feed()) {
                 progress.recent.shrink(packed);
             }
         };
-        self.hand.shrink(&mut self.tail, SHRUNK_EVENTS_MAX, tell);
+        self.cursor
+            .shrink(&mut self.tail, SHRUNK_EVENTS_MAX, on_packed);
     }
 
     /// Whether thousands of bag nodes are new or were unpacked. Then

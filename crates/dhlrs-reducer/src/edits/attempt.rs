@@ -87,7 +87,7 @@ pub(crate) struct Notes {
     /// The bag nodes created in this attempt, keyed by their ids in the fork.
     made: IdMap<Made>,
     /// The parent bag and the label of each bag node that was moved or renamed, keyed by the id of its `HomePath`.
-    stands: BTreeMap<NodeId, (NodeId, Label)>,
+    relocated: BTreeMap<NodeId, (NodeId, Label)>,
     /// The new order keys of pre-existing bag nodes, keyed by their ids in the fork.
     pub(crate) keys: BTreeMap<NodeId, OrderKey>,
     /// The existing bag nodes that this attempt targets with a Create or Move. Each is identified by the id of its
@@ -128,7 +128,7 @@ impl Notes {
             true => self.made = fresh.made,
             false => self.made.extend(fresh.made),
         }
-        self.stands.extend(fresh.stands);
+        self.relocated.extend(fresh.relocated);
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
         self.retired.extend(fresh.retired);
@@ -616,7 +616,7 @@ impl<'a> Attempt<'a> {
 
     /// Whether a new bag node may have this creation path. `may_reuse` allows the path of a removed bag node.
     pub(crate) fn is_free(&self, slot: &HomePath, may_reuse: bool) -> bool {
-        match (self.stands(slot), slot.home()) {
+        match (self.parent_and_label(slot), slot.home()) {
             (Some((at, name)), Some((bag, HomeStep::Labelled { label, .. }))) => {
                 may_reuse && at == bag.id() && name == *label && !self.is_retired(slot)
             }
@@ -626,7 +626,7 @@ impl<'a> Attempt<'a> {
 
     /// Whether this attempt has moved, renamed or retired a bag node, so that its creation path is taken.
     pub(crate) fn has_taken_slots(&self) -> bool {
-        let has_taken = |notes: &Notes| !notes.stands.is_empty() || !notes.retired.is_empty();
+        let has_taken = |notes: &Notes| !notes.relocated.is_empty() || !notes.retired.is_empty();
         has_taken(&self.fresh) || has_taken(&self.noted)
     }
 
@@ -665,9 +665,9 @@ impl<'a> Attempt<'a> {
         } else {
             self.remove_rivals(id)?;
             let home_id = node.id();
-            let name = self.stands_with(&node).map(|(_, name)| name);
+            let name = self.position(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());
-            self.fresh.stands.insert(home_id, (bag.id(), name));
+            self.fresh.relocated.insert(home_id, (bag.id(), name));
             self.fresh.asserted.insert(home_id);
             self.push(TreeOp::Move {
                 node,
@@ -691,8 +691,8 @@ impl<'a> Attempt<'a> {
         self.remove_rivals(id)?;
         // A bag node that lost a label conflict may already have this label. The Rename then renews the node's claim to
         // the label.
-        let bag = (self.stands_with(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
-        self.fresh.stands.insert(node.id(), (bag, label.clone()));
+        let bag = (self.position(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
+        self.fresh.relocated.insert(node.id(), (bag, label.clone()));
         self.push(TreeOp::Rename {
             node,
             label: label.clone(),
@@ -701,28 +701,30 @@ impl<'a> Attempt<'a> {
 
     /// Returns the parent bag and the label of a bag node. Returns `None` if the bag node is unknown, or was created in
     /// this attempt and is still at its creation path.
-    fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+    fn parent_and_label(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let home_id = home.id();
         let noted = self
             .fresh
-            .stands
+            .relocated
             .get(&home_id)
-            .or(self.noted.stands.get(&home_id));
-        noted.cloned().or_else(|| self.reducer.stands(home))
+            .or(self.noted.relocated.get(&home_id));
+        noted
+            .cloned()
+            .or_else(|| self.reducer.parent_and_label(home))
     }
 
     /// Whether this attempt has moved or renamed the bag node with this creation path.
     pub(crate) fn has_left(&self, home: NodeId) -> bool {
-        self.fresh.stands.contains_key(&home) || self.noted.stands.contains_key(&home)
+        self.fresh.relocated.contains_key(&home) || self.noted.relocated.contains_key(&home)
     }
 
     /// Returns the current parent bag and label of a bag node, or `None` for the tree's root.
-    fn stands_with(&self, node: &HomePath) -> Option<(NodeId, Label)> {
+    fn position(&self, node: &HomePath) -> Option<(NodeId, Label)> {
         let at_home = || match node.home()? {
             (bag, HomeStep::Labelled { label, .. }) => Some((bag.id(), label.clone())),
             (_, HomeStep::Anonymous(_)) => None,
         };
-        self.stands(node).or_else(at_home)
+        self.parent_and_label(node).or_else(at_home)
     }
 }
 

@@ -84,7 +84,7 @@ impl Reducer {
             *known = dot.seq.max(*known);
         };
         let id = op.node().id();
-        tree.unseen_takers(op, &mut note);
+        tree.note_whole_removals(op, &mut note);
         let Some(node) = tree.nodes.find(op.node()) else {
             return;
         };
@@ -118,14 +118,14 @@ impl Reducer {
                         .iter()
                         .chain(places(Some(parent.id()))),
                 );
-                self.note_takers(id, &mut note);
+                self.note_removals(id, &mut note);
             }
             TreeOp::Remove { .. } | TreeOp::Clear { .. } => self.note_living(id, &mut note),
         }
     }
 
     /// Calls `note` for each Remove or Clear that deleted anything in the subtree of a bag node.
-    fn note_takers(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
+    fn note_removals(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
         let (tree, causality) = (&self.head.tree, &self.head.causality);
         if tree.removes.is_empty() {
             return;
@@ -201,7 +201,7 @@ impl Reducer {
 
 impl Tree {
     /// Calls `note` for each Remove or Clear that covers the operation's bag node and also deletes concurrent writes.
-    fn unseen_takers(&self, op: &TreeOp, note: &mut impl FnMut(&EventDot)) {
+    fn note_whole_removals(&self, op: &TreeOp, note: &mut impl FnMut(&EventDot)) {
         if self.removes.is_empty() {
             return;
         }

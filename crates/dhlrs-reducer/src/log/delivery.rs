@@ -19,7 +19,7 @@ pub(crate) enum Waits {
     /// branch or be closed.
     For(EventDot),
     /// The event waits for control records.
-    Else,
+    ForControl,
 }
 
 /// Blocked feeds, keyed by the event that they are waiting for.
@@ -111,7 +111,7 @@ impl Delivery<'_> {
                         parked.park(feed, awaited);
                         break;
                     }
-                    Err(Waits::Else) => break,
+                    Err(Waits::ForControl) => break,
                 }
                 if first == begin {
                     taken.push(feed);

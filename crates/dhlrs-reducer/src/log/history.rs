@@ -67,15 +67,15 @@ impl Reducer {
     /// Returns the stored events of a feed after sequence number `above`, in order. Compacted events are no longer
     /// stored.
     pub fn events_of(&self, feed: &FeedId, above: u64) -> impl Iterator<Item = Stored<'_>> {
-        self.judged(feed, above, |_| true)
+        self.with_verdicts(feed, above, |_| true)
     }
 
     /// Returns the stored events of a feed that are invalid or still waiting, without unpacking the other events.
     pub fn idle_events_of(&self, feed: &FeedId) -> impl Iterator<Item = Stored<'_>> {
-        self.judged(feed, 0, |verdict| verdict != Verdict::Counts)
+        self.with_verdicts(feed, 0, |verdict| verdict != Verdict::Counts)
     }
 
-    fn judged(
+    fn with_verdicts(
         &self,
         feed: &FeedId,
         above: u64,

@@ -15,9 +15,9 @@ impl Reducer {
     /// Like [`Reducer::take_in`], for a caller that also has the encoded batch: `events` must be the unpacked content
     /// of `run`. The reducer keeps the batch instead of the events, which saves time and memory for long batches.
     pub fn take_in_run(&mut self, run: PackedRun, events: Vec<(Event, EventId)>, now_ms: u64) {
-        let came = self.store_run(Some(run), events, now_ms);
+        let arrived = self.store_run(Some(run), events, now_ms);
         self.take_in([], now_ms);
-        self.pack(&came);
+        self.pack(&arrived);
     }
 
     /// Like [`Reducer::reduce`]. Each list of events may come with its batch, as in [`Reducer::take_in_run`].
@@ -28,12 +28,12 @@ impl Reducer {
         records: Vec<(u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
-        let mut came = self.store([], now_ms);
+        let mut arrived = self.store([], now_ms);
         for (run, events) in runs {
-            came.extend(self.store_run(run, events, now_ms));
+            arrived.extend(self.store_run(run, events, now_ms));
         }
-        came.dedup();
-        self.reduce_stored(&came, records, now_ms)
+        arrived.dedup();
+        self.reduce_stored(&arrived, records, now_ms)
     }
 
     /// Like [`reduce_runs`](Self::reduce_runs), but applies only one step. While the returned step
@@ -51,7 +51,7 @@ impl Reducer {
         let changes = self.reduce_runs(runs, records, now_ms);
         let step = self.step.take().unwrap_or_default();
         self.pack(&resumed);
-        step.paused.iter().for_each(|feed| self.try_again(*feed));
+        step.paused.iter().for_each(|feed| self.retry(*feed));
         (changes, step)
     }
 
@@ -96,7 +96,7 @@ impl Reducer {
             .entry(feed)
             .or_insert_with(|| Branch::after(self.base.seq(&feed)));
         branch.append_run(run, events);
-        self.try_again(feed);
+        self.retry(feed);
         [feed].into()
     }
 

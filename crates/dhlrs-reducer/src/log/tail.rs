@@ -72,17 +72,17 @@ impl Branch {
         self.append_block(Block::of(self.next, events, Some(run)));
     }
 
-    /// Replaces the last events, which must be applied, by their batch. Calls `tell` for each block that is packed.
-    pub(crate) fn end_with_run(&mut self, run: PackedRun, mut tell: impl FnMut(&Packed)) {
+    /// Replaces the last events, which must be applied, by their batch. Calls `on_packed` for each packed block.
+    pub(crate) fn end_with_run(&mut self, run: PackedRun, mut on_packed: impl FnMut(&Packed)) {
         let Range { start, end } = run.numbers();
         if !self.ends_before(end) || start < self.first || start <= self.last_removal {
             return;
         }
         self.drop_above(start - 1);
         self.end_block();
-        self.pack_upto(start - 1, &mut tell);
+        self.pack_upto(start - 1, &mut on_packed);
         let packed = Packed::Run(run);
-        tell(&packed);
+        on_packed(&packed);
         self.append_block(Block::packed(packed));
     }
 
@@ -348,9 +348,9 @@ impl Branch {
         all.filter_map(Result::transpose)
     }
 
-    /// Packs the blocks that contain only applied events up to `seq`, because most are never read again. Calls `tell`
-    /// for each packed block.
-    pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&Packed)) {
+    /// Packs the blocks that contain only applied events up to `seq`, because most are never read again. Calls
+    /// `on_packed` for each packed block.
+    pub(crate) fn pack_upto(&mut self, seq: u64, mut on_packed: impl FnMut(&Packed)) {
         if self.blocks.last().is_none_or(|last| last.is_packed()) {
             return;
         }
@@ -361,18 +361,18 @@ impl Branch {
             if let Some(block) = Arc::get_mut(block)
                 && block.pack().is_ok()
             {
-                block.shrink().into_iter().for_each(&mut tell);
+                block.shrink().into_iter().for_each(&mut on_packed);
             }
         }
     }
 
-    /// Frees the unpacked copies of packed events, starting at block `from`, and calls `tell` for each block. Stops
-    /// after examining `events_left` events. Returns the number of blocks examined.
+    /// Frees the unpacked copies of packed events, starting at block `from`, and calls `on_packed` for each block.
+    /// Stops after examining `events_left` events. Returns the number of blocks examined.
     fn shrink(
         &mut self,
         from: usize,
         events_left: &mut u64,
-        mut tell: impl FnMut(&Packed),
+        mut on_packed: impl FnMut(&Packed),
     ) -> usize {
         let mut examined = 0;
         for block in self.blocks.iter_mut().skip(from) {
@@ -383,7 +383,7 @@ impl Branch {
             examined += 1;
             // Skip a block that is still shared with a snapshot waiting to be written.
             let packed = Arc::get_mut(block).and_then(Block::shrink);
-            packed.into_iter().for_each(&mut tell);
+            packed.into_iter().for_each(&mut on_packed);
         }
         examined
     }
@@ -400,24 +400,24 @@ pub(crate) const fn is_removal((event, _): &StoredEvent) -> bool {
 
 /// The block at which the next search for unpacked copies begins.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Hand {
+pub(crate) struct ShrinkCursor {
     feed: Option<FeedId>,
     block: usize,
 }
 
-impl Hand {
-    /// Drops the unpacked copies of packed events, and calls `tell` for each block. Each call examines about
+impl ShrinkCursor {
+    /// Drops the unpacked copies of packed events, and calls `on_packed` for each block. Each call examines about
     /// `events_left` events, resumes where the previous call stopped, and wraps around after the last feed.
     pub(crate) fn shrink(
         &mut self,
         tail: &mut Tail,
         mut events_left: u64,
-        mut tell: impl FnMut(&Packed),
+        mut on_packed: impl FnMut(&Packed),
     ) {
         let first = self.feed.map_or(Unbounded, Included);
         let mut block = std::mem::take(&mut self.block);
         for (feed, branch) in tail.range_mut((first, Unbounded)) {
-            let looked_at = branch.shrink(block, &mut events_left, &mut tell);
+            let looked_at = branch.shrink(block, &mut events_left, &mut on_packed);
             if looked_at == 0 {
                 // A feed without blocks counts as one block, so that each call is short.
                 events_left = events_left.saturating_sub(BLOCK);

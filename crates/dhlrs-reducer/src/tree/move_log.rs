@@ -254,7 +254,7 @@ impl Tree {
                     false => self.nodes.leave(bag, id),
                 };
                 if is_alive {
-                    self.tell_parents(Some(bag), stands_there);
+                    self.notify_parents(Some(bag), stands_there);
                 }
             }
         }

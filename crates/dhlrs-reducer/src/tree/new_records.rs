@@ -66,7 +66,7 @@ impl Tree {
                 self.touched.extend(self.nodes.ids_at(&record.fields));
                 continue;
             }
-            self.tell_parents(Some(record.id), true);
+            self.notify_parents(Some(record.id), true);
             if let Some(bag) = self.nodes.get_mut(&record.id) {
                 bag.living_children += record.fields.len() - 1;
             }

@@ -140,7 +140,7 @@ impl World {
         let mut met = Vec::new();
         for (event, _) in group {
             if is_rooted && event.control > control.number {
-                return Err(Waits::Else);
+                return Err(Waits::ForControl);
             }
             for dep in &event.deps {
                 let seq = match self.reach(control, dep)? {

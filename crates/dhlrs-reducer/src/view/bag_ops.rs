@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use crate::tree::child_order::At;
 use crate::view::displaced_labels::{label_in_bag, shown_label};
 use crate::view::relocation::Obstacle;
-use crate::view::{BeforeAndNow, Told};
+use crate::view::{BeforeAndNow, OpKind};
 use crate::{NodeView, Reducer, ViewChanges};
 
 /// The number of children of a typical record. Up to this many need no allocation.
@@ -35,25 +35,26 @@ impl Reducer {
     /// Usually costs O(changes). Sorting a bag costs O(n log n), and a call after history was applied again costs O(bag
     /// nodes).
     pub fn show(&self, changes: &ViewChanges, bag: &mut Bag, revision: u64) -> Vec<Change> {
-        let mut showing = Showing::new(self, changes, bag, revision);
+        let mut updater = BagUpdater::new(self, changes, bag, revision);
         // The common case: one bag node got a new value or attribute.
-        if let ([], [id], [(_, Told::Other)]) = (&*changes.nodes, &*changes.written, &*changes.told)
+        if let ([], [id], [(_, OpKind::Other)]) =
+            (&*changes.nodes, &*changes.written, &*changes.applied_ops)
             && changes.replaced.is_empty()
         {
-            showing.write(*id);
+            updater.write(*id);
         } else {
-            showing.look_around();
-            showing.run();
+            updater.index_changes();
+            updater.run();
         }
-        showing.report_merged_conflicts();
-        showing.told
+        updater.report_merged_conflicts();
+        updater.reported
     }
 
     /// Refreshes the merged values in a bag that was built by an earlier version or with different merge functions.
     /// Costs O(bag nodes), unless there never was a share.
     pub fn show_shares(&self, bag: &mut Bag, revision: u64) -> Vec<Change> {
         let changes = ViewChanges::default();
-        let mut showing = Showing::new(self, &changes, bag, revision);
+        let mut updater = BagUpdater::new(self, &changes, bag, revision);
         let mut holders = self.head.tree.holders();
         holders.sort_unstable();
         for id in holders {
@@ -64,13 +65,13 @@ impl Reducer {
                 .get(&id)
                 .and_then(|stored| stored.shares());
             for (share, _) in shares.into_iter().flatten() {
-                if showing.bag.node_by_id(*share).is_some() {
-                    showing.apply(Op::Remove { id: *share });
+                if updater.bag.node_by_id(*share).is_some() {
+                    updater.apply(Op::Remove { id: *share });
                 }
             }
-            showing.write(id);
+            updater.write(id);
         }
-        showing.told
+        updater.reported
     }
 
     /// Writes null to the bag nodes that have a stale share, without reporting a change. The next
@@ -82,7 +83,7 @@ impl Reducer {
         is_stale: impl Fn(&ShareLabel) -> bool,
     ) {
         let changes = ViewChanges::default();
-        let mut showing = Showing::new(self, &changes, bag, revision);
+        let mut updater = BagUpdater::new(self, &changes, bag, revision);
         for id in self.head.tree.holders() {
             let shares = self
                 .head
@@ -92,7 +93,7 @@ impl Reducer {
                 .and_then(|stored| stored.shares());
             let mut shares = shares.into_iter().flatten();
             if shares.any(|(_, label)| is_stale(label)) {
-                showing.forget_value(id);
+                updater.forget_value(id);
             }
         }
     }
@@ -114,15 +115,15 @@ impl Reducer {
     }
 }
 
-pub(crate) struct Showing<'a> {
+pub(crate) struct BagUpdater<'a> {
     pub(crate) reducer: &'a Reducer,
     pub(crate) changes: &'a ViewChanges,
     pub(crate) bag: &'a mut Bag,
     pub(crate) revision: u64,
-    pub(crate) told: Vec<Change>,
+    pub(crate) reported: Vec<Change>,
     /// The index of each bag node in `changes.nodes`. Omits removed leaves, which make up most of a removed subtree.
     places: IdMap<usize>,
-    /// The index of the first op in `changes.told` that targets each bag node. Empty until the first call of `first`.
+    /// For each bag node, the index of its first op in `changes.applied_ops`. Empty until the first call of `first`.
     first: OnceCell<IdMap<usize>>,
     /// Bag nodes that a Clear of the batch targets.
     pub(crate) cleared: BTreeSet<NodeId>,
@@ -137,18 +138,18 @@ pub(crate) struct Showing<'a> {
     /// Bags that were created as missing ancestors of a written bag node. They are reported as autocreated.
     passed: IdSet,
     /// The child last passed to `after`, for each bag. The next lookup is nearly always for an adjacent child.
-    last: IdMap<Asked>,
+    last: IdMap<CachedPosition>,
 }
 
 /// The cached result of looking up a child's position.
 #[derive(Clone, Copy)]
-struct Asked {
+struct CachedPosition {
     at: At,
     /// The nearest preceding sibling that was in the bag. `None`: there was none.
     after: Option<NodeId>,
 }
 
-impl<'a> Showing<'a> {
+impl<'a> BagUpdater<'a> {
     fn new(
         reducer: &'a Reducer,
         changes: &'a ViewChanges,
@@ -160,7 +161,7 @@ impl<'a> Showing<'a> {
             changes,
             bag,
             revision,
-            told: Vec::new(),
+            reported: Vec::new(),
             places: IdMap::default(),
             first: OnceCell::new(),
             cleared: BTreeSet::new(),
@@ -174,13 +175,13 @@ impl<'a> Showing<'a> {
     }
 
     /// Records the nodes that the changes affect.
-    fn look_around(&mut self) {
+    fn index_changes(&mut self) {
         // An automatically created ancestor is logged after the descendant that needed it. So look for bags whose first
         // Create comes after a child's first Create.
         let mut later = IdSet::default();
-        for (id, told) in self.changes.told.iter().rev() {
-            match told {
-                Told::Create => {
+        for (id, kind) in self.changes.applied_ops.iter().rev() {
+            match kind {
+                OpKind::Create => {
                     self.passed.remove(id);
                     let Some(node) = self.reducer.head.tree.nodes.get(id) else {
                         continue;
@@ -193,10 +194,10 @@ impl<'a> Showing<'a> {
                         later.insert(*id);
                     }
                 }
-                Told::Clear => {
+                OpKind::Clear => {
                     self.cleared.insert(*id);
                 }
-                Told::Other => {}
+                OpKind::Other => {}
             }
         }
         let nodes = self.changes.nodes.iter();
@@ -223,7 +224,7 @@ impl<'a> Showing<'a> {
         let predecessors = self.adopt_successors();
         replaced.extend(named.iter().chain(predecessors.keys()));
         let late = self.remove_gone(&replaced);
-        self.move_who_stays();
+        self.move_survivors();
         let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
             (late.into_iter()).partition(|id| self.is_within(*id, &replaced));
         for id in outside {
@@ -254,9 +255,9 @@ impl<'a> Showing<'a> {
     /// Applies an op that contains a subtree. `ids` are the ids of the subtree's bag nodes.
     fn apply_with_rows(&mut self, op: &Op, ids: &[NodeId]) {
         let changes = self.bag.apply_identified(op, ids, self.revision);
-        match self.told.is_empty() {
-            true => self.told = changes,
-            false => self.told.extend(changes),
+        match self.reported.is_empty() {
+            true => self.reported = changes,
+            false => self.reported.extend(changes),
         }
         self.covered.extend(ids);
     }
@@ -311,7 +312,7 @@ impl<'a> Showing<'a> {
             Some(last) => last.after,
             None => tree.before(parent, at).find(stands),
         };
-        self.last.insert(parent, Asked { at, after });
+        self.last.insert(parent, CachedPosition { at, after });
         after
     }
 
@@ -418,8 +419,8 @@ impl<'a> Showing<'a> {
 
     /// Inserts new bag nodes and writes the changed content of the others, in the order of the events.
     fn insert_and_write(&mut self) {
-        for told in self.changes.told.chunk_by(|a, b| a.0 == b.0) {
-            self.catch_up(told[0].0);
+        for ops in self.changes.applied_ops.chunk_by(|a, b| a.0 == b.0) {
+            self.catch_up(ops[0].0);
         }
         // Bag nodes also change without an event of their own, for example because a Remove turned out to be invalid.
         let stayed = self.stayed().map(|(id, ..)| id);
@@ -473,8 +474,8 @@ impl<'a> Showing<'a> {
 
     pub(crate) fn first(&self, id: NodeId) -> usize {
         let first = self.first.get_or_init(|| {
-            let told = self.changes.told.iter().enumerate().rev();
-            told.map(|(at, (id, _))| (*id, at)).collect()
+            let ops = self.changes.applied_ops.iter().enumerate().rev();
+            ops.map(|(at, (id, _))| (*id, at)).collect()
         });
         first.get(&id).copied().unwrap_or(usize::MAX)
     }
@@ -617,7 +618,7 @@ impl<'a> Showing<'a> {
                 nodes: node.nodes(),
             },
         };
-        self.told.push(Change {
+        self.reported.push(Change {
             kind: ChangeKind::Conflict,
             id,
             path: node.path(),

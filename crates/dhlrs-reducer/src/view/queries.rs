@@ -99,7 +99,7 @@ impl Reducer {
     }
 
     /// Returns the parent bag and the label of a known bag node, whether it is alive or dead.
-    pub(crate) fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+    pub(crate) fn parent_and_label(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let node = self.head.tree.nodes.find(home)?;
         Some((node.parent()?, node.label()?))
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::{NodeId, Op};
 
-use crate::view::bag_ops::Showing;
+use crate::view::bag_ops::BagUpdater;
 use crate::view::displaced_labels::{displaced_label, shown_label};
 
 /// A bag is sorted, instead of moving each child, if it has fewer than this many children for each moved one.
@@ -19,7 +19,7 @@ pub(crate) enum Obstacle {
     Place,
 }
 
-impl Showing<'_> {
+impl BagUpdater<'_> {
     /// Removes the deleted bag nodes. Returns the nodes whose removal must wait, because a descendant has to move out
     /// first or because they are inside a replaced bag.
     pub(crate) fn remove_gone(&mut self, replaced: &BTreeSet<NodeId>) -> Vec<NodeId> {
@@ -60,7 +60,7 @@ impl Showing<'_> {
     }
 
     /// Moves and renames the bag nodes that are still visible, each as soon as its label is free in the target bag.
-    pub(crate) fn move_who_stays(&mut self) {
+    pub(crate) fn move_survivors(&mut self) {
         let mut moving: Vec<NodeId> = self
             .stayed()
             .filter(|(id, old, now)| {

@@ -6,9 +6,9 @@ use dhlrs_bag::{ChangeKind, NodeId};
 
 use crate::NodeView;
 use crate::tree::node::Node;
-use crate::view::bag_ops::Showing;
+use crate::view::bag_ops::BagUpdater;
 
-impl Showing<'_> {
+impl BagUpdater<'_> {
     /// Gives each replaced bag node the id of its successor. Returns the old id for each new one.
     pub(crate) fn adopt_successors(&mut self) -> BTreeMap<NodeId, NodeId> {
         let (tree, changes) = (&self.reducer.head.tree, self.changes);
@@ -44,7 +44,7 @@ impl Showing<'_> {
     /// Gives the write of each replaced bag node the id that its subscribers know.
     pub(crate) fn report_successors(&mut self, mut predecessors: BTreeMap<NodeId, NodeId>) {
         let writes = self
-            .told
+            .reported
             .iter_mut()
             .filter(|change| change.kind != ChangeKind::Conflict);
         for change in writes {
