@@ -2,11 +2,10 @@
 //! point, and the *tail* holds the events since.
 
 pub(crate) mod checkpoint;
-pub(crate) mod mark_reduction;
+pub(crate) mod compactor;
 pub(crate) mod mark_trial;
 pub(crate) mod marks;
 pub(crate) mod open_conflicts;
-pub(crate) mod periods;
 pub(crate) mod pruning;
 mod replay;
 pub(crate) mod traces;

@@ -9,12 +9,14 @@ use dhlrs_bag::{NodeId, Value};
 use dhlrs_feed::{Cell, OnConcurrentWrite, Payload, TreeOp};
 
 use crate::comparison::overlap::Overlap;
+use crate::log::knowledge::part_changed_since;
 use crate::log::rank::Rank;
+use crate::records::carry_over::unshared_records;
 use crate::tree::node::Node;
 use crate::tree::shares::share_label;
 use crate::tree::{Covering, last_stamp};
 use crate::view::conflicts::{differ, is_data};
-use crate::{Logged, Reducer, Verdict};
+use crate::{EventHistory, Logged, Reducer, TreeView, Verdict};
 
 /// A write that is in the old replica but missing from the new replica.
 #[doc(hidden)]
@@ -29,71 +31,31 @@ pub struct MissingWrite {
     pub is_safe: bool,
 }
 
-#[doc(hidden)]
-impl Reducer {
-    /// Returns the writes of `old` that this replica has neither applied nor overwritten. The two replicas share their
-    /// first `records` control records. Events that are not tree ops are listed unless their feeds prove that this
-    /// replica has them. O(bag nodes + stored events).
-    #[must_use]
-    pub fn missing_writes(&self, old: &Self, records: u64) -> Vec<MissingWrite> {
-        let mut comparison = Comparison {
-            old,
-            new: self,
-            overlap: Overlap::of(old, self, records),
-            missing: Vec::new(),
-        };
-        comparison.compare_trees();
-        comparison.list_other_events();
-        comparison
-            .missing
-            .extend(old.unshared_records(|dot| comparison.overlap.is_shared(dot)));
-        comparison.missing
-    }
-
-    /// Whether the result of an op is visible, or is listed in a conflict.
-    #[must_use]
-    pub fn has_result_of(&self, op: &TreeOp) -> bool {
-        let node = self.head.tree.nodes.get(&op.node().id());
-        let Some(node) = node.filter(|node| node.is_alive() || node.home.is_root()) else {
-            return matches!(op, TreeOp::Remove { .. } | TreeOp::Clear { .. });
-        };
-        match op {
-            TreeOp::Create { .. } => true,
-            TreeOp::Record { .. } => op.parts().all(|part| self.has_result_of(&part)),
-            TreeOp::Write { cell, value, .. } => {
-                let writes = self.head.concurrent_writes(node.home.id(), cell);
-                let is_unset = writes.is_empty() && value.is_null() && *cell != Cell::Scalar;
-                is_unset || writes.iter().any(|(_, open)| open == value) || self.lowers_share(op)
-            }
-            TreeOp::Move { parent, .. } => node.parent() == Some(parent.id()),
-            TreeOp::Rename { label, .. } => node.label().as_ref() == Some(label),
-            TreeOp::Reorder { parent, order, .. } => {
-                let places = node.orders_in(parent.id()).iter();
-                let last = places.max_by_key(|given| given.rank);
-                last.is_some_and(|given| given.key == *order)
-            }
-            TreeOp::Remove { .. } => false,
-            TreeOp::Clear { .. } => {
-                node.living_children == 0
-                    && self
-                        .head
-                        .concurrent_writes(node.home.id(), &Cell::Scalar)
-                        .is_empty()
-            }
-        }
-    }
+pub(crate) fn missing_writes(old: &Reducer, new: &Reducer, records: u64) -> Vec<MissingWrite> {
+    let mut comparison = Comparison {
+        old: old.history(),
+        new: new.view(),
+        overlap: Overlap::of(old.history(), new.history(), records),
+        missing: Vec::new(),
+    };
+    comparison.compare_trees();
+    comparison.list_other_events();
+    let is_shared = |dot: &_| comparison.overlap.is_shared(dot);
+    let unshared = unshared_records(&old.head, old.policies(), is_shared);
+    comparison.missing.extend(unshared);
+    comparison.missing
 }
 
 struct Comparison<'a> {
-    old: &'a Reducer,
-    new: &'a Reducer,
+    old: EventHistory<'a>,
+    new: TreeView<'a>,
     overlap: Overlap,
     missing: Vec<MissingWrite>,
 }
 
 impl Comparison<'_> {
     fn compare_trees(&mut self) {
-        let old = &self.old.head;
+        let old = self.old.head;
         // Each bag node is paired with a flag: whether the new history may have removed one of its ancestors.
         let mut open = Vec::from_iter(old.tree.nodes.get(&NodeId::ROOT).map(|root| (root, false)));
         while let Some((node, mut is_orphan)) = open.pop() {
@@ -170,7 +132,7 @@ impl Comparison<'_> {
     }
 
     fn compare_cells(&mut self, node: &Node, covering: &Covering<'_>, is_safe: bool) {
-        let (old, id) = (&self.old.head, node.home.id());
+        let (old, id) = (self.old.head, node.home.id());
         let write = |cell: &Cell, value: Value| TreeOp::Write {
             node: node.home.clone(),
             cell: cell.clone(),
@@ -259,7 +221,7 @@ impl Comparison<'_> {
         };
         let is_safe = is_safe
             && !overlap.may_be_shared(&origin.dot())
-            && new.changed_since(&op, is_known).is_none();
+            && part_changed_since(new.head, &op, &is_known).is_none();
         self.missing.push(MissingWrite {
             origin: origin.into(),
             payload: Payload::Tree(op),
@@ -271,7 +233,7 @@ impl Comparison<'_> {
     /// for dependencies.
     fn list_other_events(&mut self) {
         let old = self.old;
-        for stored in old.tail.keys().flat_map(|feed| old.events_of(feed, 0)) {
+        for stored in old.log.tail.keys().flat_map(|feed| old.events_of(feed, 0)) {
             let event = stored.event;
             let is_safe = match (stored.verdict, &event.payload) {
                 (_, Payload::Seen) => continue,

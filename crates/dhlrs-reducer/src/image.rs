@@ -107,32 +107,25 @@ struct Verdicts(
     Vec<u8>,
 );
 
-impl Reducer {
-    /// Captures the whole state of the reducer. [`ReducerReader`] can restore an equal reducer from the image.
-    ///
-    /// Copies neither bag nodes nor events: the image and the reducer share them, copy-on-write per page. Costs O(bag
-    /// nodes / 21 + stored events / 64), plus a copy of the Removes, Moves and dependencies that are remembered.
-    /// Encoding comes later, and packs only the events that no earlier image has packed.
-    #[must_use]
-    pub fn image(&self) -> ReducerImage {
-        let mut head = self.head.clone();
+impl ReducerImage {
+    pub(crate) fn of(reducer: &Reducer) -> Self {
+        let Reducer { log, compactor, .. } = reducer;
+        let mut head = reducer.head.clone();
         // The tree's derived state is stale only if `take_in` or `take_back` was called since the last `reduce`.
         head.tree.settle(&head.causality);
         head.tree.look(&head.causality);
-        ReducerImage {
-            is_rooted: self.is_rooted,
-            retains_all: self.retains_all,
-            held_until_ms: self.held_until_ms(),
-            records: self.records.clone(),
-            controls: [self.base_control.clone(), self.control.clone()],
-            worlds: [self.base.clone(), head],
-            tail: self.tail.clone(),
-            released: self.released.clone(),
+        Self {
+            is_rooted: log.is_rooted,
+            retains_all: compactor.retains_all,
+            held_until_ms: reducer.held_until_ms(),
+            records: log.records.clone(),
+            controls: [compactor.base_control.clone(), log.control.clone()],
+            worlds: [compactor.base.clone(), head],
+            tail: log.tail.clone(),
+            released: reducer.scheduler.released.clone(),
         }
     }
-}
 
-impl ReducerImage {
     /// Encodes the image in chunks of at most [`IMAGE_CHUNK_BYTES_MAX`]. Equal reducers produce equal bytes, provided
     /// that they received identical event batches through [`Reducer::take_in_run`].
     ///
@@ -519,25 +512,26 @@ impl ReducerReader {
             head.tree.nodes.share_with(&mut base.tree.nodes);
         }
         let mut reducer = Reducer::of(is_rooted, base, base_control);
-        reducer.retains_all = retains_all;
-        reducer.records = self.records;
-        reducer.tail = self.tail;
-        reducer.released = self.released;
+        reducer.compactor.retains_all = retains_all;
+        reducer.log.records = self.records;
+        reducer.log.tail = self.tail;
+        reducer.scheduler.released = self.released;
         if retains_all {
-            reducer.marked_nodes = head.tree.nodes.len();
+            reducer.compactor.marked_nodes = head.tree.nodes.len();
         }
         reducer.head = head;
         reducer.set_policies(Policies::default());
-        reducer.control = control;
-        reducer.waiting = (reducer.tail.iter())
+        reducer.log.control = control;
+        let scheduler = &mut reducer.scheduler;
+        scheduler.waiting = (reducer.log.tail.iter())
             .filter(|(feed, events)| events.get(reducer.head.seq(feed) + 1).is_some())
             .map(|(feed, _)| *feed)
             .collect();
         // The image does not record which of these feeds are delayed by future timestamps, so all of them are retried
         // at `held_until_ms`.
         let held_until_ms = held_until_ms.into_iter();
-        reducer.held = held_until_ms
-            .flat_map(|at| reducer.waiting.iter().map(move |feed| (at, *feed)))
+        scheduler.held = held_until_ms
+            .flat_map(|at| scheduler.waiting.iter().map(move |feed| (at, *feed)))
             .collect();
         Ok(reducer)
     }

@@ -35,7 +35,6 @@ mod comparison;
 mod edits;
 mod error;
 mod fault;
-mod hashing;
 mod image;
 mod kinds;
 mod log;
@@ -43,13 +42,13 @@ mod migrate;
 mod records;
 mod reducer;
 mod small_list;
-mod snapshot;
 mod test_replica;
 mod tree;
 mod view;
 
 pub use compaction::checkpoint::CHECKPOINT_BYTES_MAX;
 pub use compaction::mark_trial::MarkTrial;
+pub use compaction::marks::CompactionStatus;
 pub use compaction::traces::Divergence;
 #[doc(hidden)]
 pub use comparison::MissingWrite;
@@ -60,23 +59,26 @@ pub use edits::callers::Repetition;
 pub use edits::replacements::Replacements;
 pub use error::{CheckpointError, CheckpointErrorKind, IntentError, IntentErrorKind};
 pub use fault::Fault;
-#[doc(hidden)]
-pub use hashing::LentHashes;
 pub use image::{IMAGE_CHUNK_BYTES_MAX, ReducerImage, ReducerReader};
 pub use kinds::field_records::{FIELD_RECORD_KINDS, FieldAttachment, FieldRecord, FieldRecords};
 pub use kinds::kind_view::KindView;
 pub use kinds::total_order::{KindReducer, TotalOrder};
-pub use log::history::{Logged, Stored, Verdict};
+pub use log::history::{EventHistory, Logged, Stored, Verdict};
 pub use log::knowledge::Knowledge;
 pub use log::past_paths::PastPaths;
 pub use log::step::{DeliveryStep, RESTORE_KIND, StepKind};
 pub use records::overruled::RemovedRecord;
+#[doc(hidden)]
+pub use records::overruled_list::RemovedRecords;
 pub use reducer::Reducer;
+#[doc(hidden)]
+pub use reducer::snapshots::LentHashes;
 pub use test_replica::TestReplica;
 pub use tree::state_hash::StateHash;
 #[doc(hidden)]
 pub use view::conflict_index::ConflictIndex;
-pub use view::conflicts::{ConflictKind, NodeConflict};
+pub use view::conflicts::{ConflictKind, ConflictReader, NodeConflict};
 #[doc(hidden)]
 pub use view::displaced_labels::looks_displaced;
+pub use view::queries::TreeView;
 pub use view::{BeforeAndNow, NodeView, ViewChanges};

@@ -3,7 +3,7 @@
 //! An overruled edit is derived from the tree while its Remove is there. Compaction moves it to a table of the replica.
 //! Decision 0100 has the reasons.
 
-mod carry_over;
+pub(crate) mod carry_over;
 pub(crate) mod markers;
 pub(crate) mod overruled;
 pub(crate) mod overruled_list;

@@ -169,7 +169,7 @@ impl TestReplica {
 
     #[doc(hidden)]
     pub fn settle(&mut self, path: &Path<'_>, is_all: bool) -> Edited {
-        self.write(self.reducer.settling_ops(path, is_all))
+        self.write(self.reducer.removed_records().settling_ops(path, is_all))
     }
 
     /// Merges in all events of `other` that this replica lacks.

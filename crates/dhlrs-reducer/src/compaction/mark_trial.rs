@@ -3,7 +3,7 @@
 use dhlrs_feed::{ControlRecord, FeedEnd, FeedId};
 
 use crate::compaction::checkpoint::encode_to;
-use crate::compaction::marks::Base;
+use crate::compaction::compactor::Base;
 use crate::{CheckpointError, Reducer};
 
 /// A dry run of a proposed compaction point on a copy of the reducer. The dry run can execute in any thread.
@@ -12,10 +12,10 @@ use crate::{CheckpointError, Reducer};
 /// frees the compacted history.
 #[derive(Debug)]
 pub struct MarkTrial {
-    before: Reducer,
-    ends: Vec<(FeedId, FeedEnd)>,
+    pub(crate) before: Reducer,
+    pub(crate) ends: Vec<(FeedId, FeedEnd)>,
     /// The compacted snapshot at the compaction point. `None`: the dry run has not been executed, or has failed.
-    after: Option<Base>,
+    pub(crate) after: Option<Base>,
 }
 
 impl MarkTrial {
@@ -49,11 +49,12 @@ impl MarkTrial {
     /// The same errors as [`Reducer::checkpoint_after`].
     pub fn run_into(&mut self, sink: &mut dyn FnMut(&[u8])) -> Result<(), CheckpointError> {
         let mut after = self.before.clone();
-        after.control.follow(&ControlRecord::Mark {
+        after.log.control.follow(&ControlRecord::Mark {
             ends: self.ends.clone(),
             hash: [0; 32],
         });
         after.reach_mark(&self.ends);
+        let after = after.compactor;
         let is_reached = |(feed, end): &(FeedId, FeedEnd)| after.base.seq(feed) >= end.seq;
         if !self.ends.iter().all(is_reached) {
             return Err(CheckpointError::open());
@@ -72,36 +73,4 @@ impl MarkTrial {
 pub(crate) struct TriedBase {
     pub(crate) ends: Vec<(FeedId, FeedEnd)>,
     pub(crate) base: Base,
-}
-
-impl Reducer {
-    /// Prepares a dry run of a compaction point at the feed positions `ends`. Costs as much as [`Reducer::image`].
-    #[must_use]
-    pub fn mark_trial(&self, ends: Vec<(FeedId, FeedEnd)>) -> MarkTrial {
-        let mut before = Self::of(true, self.base.clone(), self.base_control.clone());
-        before.base_before.clone_from(&self.base_before);
-        before.merged.policies = self.policies().clone();
-        before.tail = self.tail.clone();
-        before.head = self.head.clone();
-        before.control = self.control.clone();
-        MarkTrial {
-            before,
-            ends,
-            after: None,
-        }
-    }
-
-    /// Caches the result of a dry run. If the next control record is the compaction point that was tried, only the
-    /// events after that point need to be applied again.
-    ///
-    /// Returns `false` if the dry run has no result, or is outdated by a control record or by withdrawn events.
-    #[must_use]
-    pub fn use_trial(&mut self, trial: &MarkTrial) -> bool {
-        let holds = self.control == trial.before.control && self.has_reduced(&trial.ends);
-        self.tried = trial.after.as_ref().filter(|_| holds).map(|base| {
-            let (ends, base) = (trial.ends.clone(), base.clone());
-            Box::new(TriedBase { ends, base })
-        });
-        self.tried.is_some()
-    }
 }

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_bag::{NodeId, Value};
-use dhlrs_clock::{Stamp, VersionVector};
+use dhlrs_clock::VersionVector;
 use dhlrs_feed::{Cell, FeedId};
 
-use crate::Reducer;
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::records::table::RecordTable;
@@ -138,27 +137,4 @@ fn is_half_record(base: &World, id: NodeId, follows_removal: impl Fn(&Rank) -> b
             && base.removal(node).is_none()
             && !base.has_assertion(node, follows_removal)
     })
-}
-
-impl Reducer {
-    /// Returns the timestamp up to which conflicts may be missing, because the replica started from a checkpoint or
-    /// exceeded its conflict limit. Returns `None` if no conflict is missing.
-    #[must_use]
-    pub fn lacks_conflicts_upto(&self) -> Option<Stamp> {
-        self.base.kept.lacks_upto
-    }
-
-    /// How full the table of kept conflicts was at the last compaction point.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn kept_conflicts_percent(&self) -> usize {
-        self.base.kept.fill_percent
-    }
-
-    /// The number of open conflicts that were dropped because the table of kept conflicts was full.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn dropped_conflicts(&self) -> u64 {
-        self.base.kept.dropped
-    }
 }

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId, Payload, TreeOp};
 
-use crate::Reducer;
+use crate::EventHistory;
 use crate::log::rank::Rank;
 use crate::tree::Tree;
 use crate::tree::cells::is_original;
@@ -24,16 +23,16 @@ pub struct Divergence {
     pub missing_from: u64,
 }
 
-impl Reducer {
+#[doc(hidden)]
+impl EventHistory<'_> {
     /// Compares a branch of a feed with the newest compaction point. Both are known to contain the events up to
     /// `listed`. `events` contains all of the branch's later events that have content. `ids` contains the known ids of
     /// later events. Both maps are keyed by sequence number.
     ///
     /// Reads every bag node, unless `ids` contains the feed's last event in the compaction point.
-    #[doc(hidden)]
     #[must_use]
     pub fn divergence(
-        &self,
+        self,
         listed: EventDot,
         events: &BTreeMap<u64, &Event>,
         ids: &BTreeMap<u64, EventId>,
@@ -77,61 +76,43 @@ impl Reducer {
 
     /// Whether `event` would leave the newest compacted snapshot unchanged, because the snapshot already contains its
     /// effect or a later change.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_superseded(&self, event: &Event) -> bool {
-        matches!(&event.payload, Payload::Tree(op) if self.is_op_superseded(op, event.stamp))
+    pub fn is_superseded(self, event: &Event) -> bool {
+        matches!(&event.payload, Payload::Tree(op) if is_superseded(&self.base.tree, op, event.stamp))
     }
+}
 
-    fn is_op_superseded(&self, op: &TreeOp, stamp: Stamp) -> bool {
-        let tree = &self.base.tree;
-        let node = tree.nodes.get(&op.node().id());
-        let is_later = |rank: &Rank| rank.stamp > stamp;
-        match (op, node) {
-            (TreeOp::Record { .. }, _) => {
-                op.parts().all(|part| self.is_op_superseded(&part, stamp))
-            }
-            (TreeOp::Remove { .. }, _) => tree.shows_only(Vec::from_iter(node), is_later),
-            (TreeOp::Clear { .. }, _) => {
-                let children = node.into_iter().flat_map(|bag| tree.nodes.children(bag));
-                tree.shows_only(children.collect(), is_later)
-            }
-            (_, None) => false,
-            (TreeOp::Create { .. }, Some(node)) => node.is_alive(),
-            (TreeOp::Write { cell, value, .. }, Some(node)) => {
-                let is_edit = |value| !is_original(&node.home, cell, value);
-                let mut writes = node.cells.get(cell).iter();
-                writes.any(|(rank, other)| is_later(rank) && (is_edit(other) || !is_edit(value)))
-            }
-            (TreeOp::Rename { .. }, Some(node)) => node.rare().renames.iter().any(is_later),
-            (TreeOp::Reorder { parent, .. }, Some(node)) => {
-                let mut places = node.orders_in(parent.id()).iter();
-                places.any(|given| is_later(&given.rank))
-            }
-            (TreeOp::Move { .. }, Some(node)) => {
-                node.rare().edge.iter().any(|edge| is_later(&edge.rank))
-            }
+fn is_superseded(tree: &Tree, op: &TreeOp, stamp: Stamp) -> bool {
+    let node = tree.nodes.get(&op.node().id());
+    let is_later = |rank: &Rank| rank.stamp > stamp;
+    match (op, node) {
+        (TreeOp::Record { .. }, _) => op.parts().all(|part| is_superseded(tree, &part, stamp)),
+        (TreeOp::Remove { .. }, _) => tree.shows_only(Vec::from_iter(node), is_later),
+        (TreeOp::Clear { .. }, _) => {
+            let children = node.into_iter().flat_map(|bag| tree.nodes.children(bag));
+            tree.shows_only(children.collect(), is_later)
         }
-    }
-
-    /// Whether a bag node is removed or unknown.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_gone(&self, id: NodeId) -> bool {
-        !self.head.tree.nodes.get(&id).is_some_and(Node::is_alive)
-    }
-
-    /// Like [`Reducer::seen_by`], but includes the events that are no longer stored.
-    #[doc(hidden)]
-    pub fn all_seen_by(&self, event: &EventDot) -> impl Iterator<Item = Dep> {
-        let seen = self.head.causality.seen_by(event);
-        seen.map(|(feed, seq)| self.head.dep(Dot::new(feed, seq)))
+        (_, None) => false,
+        (TreeOp::Create { .. }, Some(node)) => node.is_alive(),
+        (TreeOp::Write { cell, value, .. }, Some(node)) => {
+            let is_edit = |value| !is_original(&node.home, cell, value);
+            let mut writes = node.cells.get(cell).iter();
+            writes.any(|(rank, other)| is_later(rank) && (is_edit(other) || !is_edit(value)))
+        }
+        (TreeOp::Rename { .. }, Some(node)) => node.rare().renames.iter().any(is_later),
+        (TreeOp::Reorder { parent, .. }, Some(node)) => {
+            let mut places = node.orders_in(parent.id()).iter();
+            places.any(|given| is_later(&given.rank))
+        }
+        (TreeOp::Move { .. }, Some(node)) => {
+            node.rare().edge.iter().any(|edge| is_later(&edge.rank))
+        }
     }
 }
 
 impl World {
     /// Returns a dependency on an applied event. The id is [`EventId::NONE`] if the real id is no longer stored.
-    fn dep(&self, dot: EventDot) -> Dep {
+    pub(crate) fn dep(&self, dot: EventDot) -> Dep {
         let progress = self.feeds.get(&dot.feed);
         let recent = progress.and_then(|progress| progress.recent.get(dot.seq));
         let id = recent.map_or(EventId::NONE, |recent| recent.id);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{EventDot, EventId, FeedId};
 
-use crate::Reducer;
+use crate::EventHistory;
 use crate::tree::world::{Progress, World};
 
 /// A lower and an upper bound on the shared events of each feed. Between the bounds, an author restored from a backup
@@ -19,7 +19,7 @@ pub(super) struct Overlap {
 
 impl Overlap {
     /// The histories share their first `records` control records.
-    pub(super) fn of(old: &Reducer, new: &Reducer, records: u64) -> Self {
+    pub(super) fn of(old: EventHistory<'_>, new: EventHistory<'_>, records: u64) -> Self {
         let (mut certain, mut possible) = (VersionVector::new(), VersionVector::new());
         // Two branches of the control log may have opened different feeds with the same feed id.
         let is_common = |feed: &FeedId| feed.epoch.number() <= records;
@@ -33,17 +33,17 @@ impl Overlap {
                 certain.advance(end);
             }
         }
-        let traces = equal_events(&old.head, &new.head);
+        let traces = equal_events(old.head, new.head);
         for dot in traces.filter(|dot| possible.contains(dot)) {
             certain.advance(dot);
         }
         // A compaction point and a dependency both record the id of an event.
         let ends = BTreeSet::from_iter(certain.iter().map(|(feed, seq)| Dot::new(*feed, *seq)));
-        for reducer in [old, new] {
-            if let Some(marked) = reducer.marked_by(records) {
-                certain.join(marked);
+        for history in [old, new] {
+            if let Some(mark) = history.log.control.mark_at(records) {
+                certain.join(&mark.frontier);
             }
-            let causality = &reducer.head.causality;
+            let causality = &history.head.causality;
             for (feed, seq) in ends.iter().flat_map(|end| causality.seen_by(end)) {
                 certain.advance(Dot::new(feed, seq));
             }

@@ -19,7 +19,7 @@ use crate::edits::whole_values::parts;
 use crate::tree::rivals::WHOLE_INCARNATIONS;
 use crate::tree::shares::possible_holder;
 use crate::view::displaced_labels::looks_displaced;
-use crate::{IntentError, Reducer, Replacements};
+use crate::{IntentError, Replacements, TreeView};
 
 /// The maximum total size in bytes of a transaction's ops, each encoded separately. Allows for the largest value, plus
 /// 4 KiB for its position.
@@ -31,11 +31,11 @@ pub const PART_EVENTS_MAX: usize = 4_096;
 
 /// The edits of one intent as tree ops. Each edit is validated against the result of the earlier edits.
 ///
-/// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are applied. Ops that must all
-/// apply or none go into one transaction.
+/// Made by [`Reducer::attempt`](crate::Reducer::attempt). Nothing changes until the events that carry the ops are
+/// applied. Ops that must all apply or none go into one transaction.
 #[derive(Debug)]
 pub struct Attempt<'a> {
-    pub(crate) reducer: &'a Reducer,
+    pub(crate) view: TreeView<'a>,
     pub(crate) bag: Bag,
     revision: u64,
     pub(crate) unseen: OnConcurrentWrite,
@@ -143,14 +143,10 @@ impl Notes {
     }
 }
 
-impl Reducer {
-    /// Starts an attempt to edit the bag that [`Reducer::show`] keeps up to date.
-    ///
-    /// `unseen` decides what happens to concurrent writes below a bag node that an edit removes or clears.
-    #[must_use]
-    pub fn attempt(&self, bag: &Bag, unseen: OnConcurrentWrite) -> Attempt<'_> {
-        Attempt {
-            reducer: self,
+impl<'a> Attempt<'a> {
+    pub(crate) fn new(view: TreeView<'a>, bag: &Bag, unseen: OnConcurrentWrite) -> Self {
+        Self {
+            view,
             bag: bag.clone(),
             revision: bag.revision() + 1,
             unseen,
@@ -175,9 +171,7 @@ impl Reducer {
             may_part: false,
         }
     }
-}
 
-impl<'a> Attempt<'a> {
     /// Sets the author's grant. Optional ops are then omitted if the grant does not allow them.
     #[doc(hidden)]
     #[must_use]
@@ -525,7 +519,7 @@ impl<'a> Attempt<'a> {
             return Ok(HomePath::root());
         }
         let made = self.made(id).map(|made| &made.home);
-        let home = made.or_else(|| self.reducer.home(id)).cloned();
+        let home = made.or_else(|| self.view.home(id)).cloned();
         // If neither the attempt nor the reducer knows the bag node, the bag is outdated.
         home.ok_or_else(|| IntentError::stale(self.path(id)))
     }
@@ -542,7 +536,7 @@ impl<'a> Attempt<'a> {
     pub(crate) fn key(&self, id: NodeId) -> OrderKey {
         let noted = self.fresh.keys.get(&id).or(self.noted.keys.get(&id));
         let key = noted.or_else(|| Some(&self.made(id)?.key));
-        let key = key.or_else(|| self.reducer.order_key(id));
+        let key = key.or_else(|| self.view.order_key(id));
         key.cloned().unwrap_or_default()
     }
 
@@ -634,7 +628,7 @@ impl<'a> Attempt<'a> {
         let id = slot.id();
         self.fresh.retired.contains(&id)
             || self.noted.retired.contains(&id)
-            || self.reducer.is_retired(id)
+            || self.view.is_retired(id)
     }
 
     fn check_label(&self, parent: NodeId, label: &Label) -> Result<(), IntentError> {
@@ -708,9 +702,7 @@ impl<'a> Attempt<'a> {
             .relocated
             .get(&home_id)
             .or(self.noted.relocated.get(&home_id));
-        noted
-            .cloned()
-            .or_else(|| self.reducer.parent_and_label(home))
+        noted.cloned().or_else(|| self.view.parent_and_label(home))
     }
 
     /// Whether this attempt has moved or renamed the bag node with this creation path.

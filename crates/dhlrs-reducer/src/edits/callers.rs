@@ -2,11 +2,12 @@
 //! of them.
 
 use dhlrs_bag::{Content, Edit, NodeId, Op, Value};
-use dhlrs_clock::Stamp;
+
 use dhlrs_feed::{Cell, HomePath, TreeOp};
 
 use crate::view::conflicts::differ;
-use crate::{Attempt, Logged, Reducer};
+use crate::view::lost_texts::LostTexts;
+use crate::{Attempt, Logged};
 
 /// A `set` of the plain value that its bag node already has.
 #[doc(hidden)]
@@ -47,11 +48,10 @@ impl Attempt<'_> {
             return None;
         }
         let id = self.bag.stored_node(path)?.id();
-        let writes = self.reducer.head.concurrent_writes(id, &Cell::Scalar);
+        let writes = self.view.head.concurrent_writes(id, &Cell::Scalar);
         let (last, _) = writes.last().filter(|(_, own)| own == value)?;
-        let is_plain =
-            self.reducer.merged.get(id).is_none() && !self.has_policy(&self.bound_path(id));
-        let write = self.reducer.scalar_write(id, value.clone())?;
+        let is_plain = self.view.merged.get(id).is_none() && !self.has_policy(&self.bound_path(id));
+        let write = self.view.scalar_write(id, value.clone())?;
         (is_plain && self.is_granted(&write)).then(|| Repetition {
             node: id,
             value: value.clone(),
@@ -70,36 +70,11 @@ impl Attempt<'_> {
         if !self.is_of_caller {
             return;
         }
-        let known = self.reducer.head.tree.nodes.find(node);
-        let mut ops = known
-            .map(|known| self.reducer.text_marker_ops(known, self.confirms))
-            .unwrap_or_default();
+        let known = self.view.head.tree.nodes.find(node);
+        let texts = LostTexts { view: self.view };
+        let ops = known.map(|known| texts.text_marker_ops(known, self.confirms));
+        let mut ops = ops.unwrap_or_default();
         ops.retain(|op| self.is_granted(op));
         self.fresh.text_markers.extend(ops);
-    }
-}
-
-#[doc(hidden)]
-impl Reducer {
-    /// Returns the Writes that put `value` back, if a write from before `stamp` has replaced it. They keep the texts that
-    /// they replace.
-    #[must_use]
-    pub fn overtaken_writes(&self, id: NodeId, value: &Value, stamp: Stamp) -> Option<Vec<TreeOp>> {
-        let shown = self.value(id).filter(|_| self.merged.get(id).is_none())?;
-        let (winner, _) = self.head.concurrent_writes(id, &Cell::Scalar).pop()?;
-        if shown == value || winner.stamp >= stamp {
-            return None;
-        }
-        let mut ops = self.markers_of_overtaken(self.head.tree.nodes.get(&id)?, value);
-        ops.push(self.scalar_write(id, value.clone())?);
-        Some(ops)
-    }
-
-    fn scalar_write(&self, id: NodeId, value: Value) -> Option<TreeOp> {
-        Some(TreeOp::Write {
-            node: self.home(id)?.clone(),
-            cell: Cell::Scalar,
-            value,
-        })
     }
 }

@@ -4,6 +4,7 @@ use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, NodeId, Op, Value};
 use dhlrs_feed::{Cell, TreeOp};
 use dhlrs_policy::CONFLICT_ATTRIBUTE;
 
+use crate::ConflictReader;
 use crate::{Attempt, IntentError};
 
 impl Attempt<'_> {
@@ -34,8 +35,9 @@ impl Attempt<'_> {
         if content.is_some() && path.query().is_none() {
             let nodes = std::iter::once(node).chain(node.stored_walk().map(|visited| visited.node));
             let is_half = |id: &NodeId| {
-                let known = self.reducer.head.tree.nodes.get(id);
-                known.is_some_and(|bag| self.reducer.remains(bag).is_some())
+                let known = self.view.head.node(*id);
+                let conflicts = ConflictReader { view: self.view };
+                known.is_some_and(|bag| conflicts.remains(bag).is_some())
             };
             self.confirmed_bags = nodes.map(|node| node.id()).filter(is_half).collect();
             if node.is_bag() {
@@ -111,7 +113,7 @@ impl Attempt<'_> {
                 // No event has written this attribute.
                 Cell::Attribute(name)
                     if name.as_str() == CONFLICT_ATTRIBUTE
-                        && self.reducer.merged.get(node.id()).is_some() => {}
+                        && self.view.merged.get(node.id()).is_some() => {}
                 Cell::Attribute(_) => self.push(TreeOp::Write { node, cell, value })?,
             }
         }

@@ -136,7 +136,7 @@ impl Attempt<'_> {
             return Ok(());
         }
         let node = self.home(id)?;
-        let hides_items = self.reducer.head.tree.rivals.shadowing.contains(&node.id());
+        let hides_items = self.view.head.tree.rivals.shadowing.contains(&node.id());
         let (is_bag, is_empty, is_null) = match self.bag.node_by_id(id) {
             Some(forked) => {
                 let value = forked.stored_value();
@@ -195,7 +195,7 @@ impl Attempt<'_> {
             || self.fresh.hidden_nulls.contains(&id)
             || self.noted.hidden_nulls.contains(&id);
         let (order, unseen) = (OrderKey::default(), self.unseen);
-        let create = (!self.is_made(id) && !self.reducer.is_asserted(node.id())).then(|| {
+        let create = (!self.is_made(id) && !self.view.is_asserted(node.id())).then(|| {
             let node = node.clone();
             TreeOp::Create { node, order }
         });
@@ -208,12 +208,8 @@ impl Attempt<'_> {
 
     /// Returns the value that events have written to a bag node, even if children hide the value.
     pub(crate) fn written_value(&self, home: NodeId) -> Option<Value> {
-        let writes = self.reducer.siblings(home, &Cell::Scalar);
-        let merged = self
-            .reducer
-            .merged
-            .get(home)
-            .map(|merged| &merged.shown.value);
+        let writes = self.view.siblings(home, &Cell::Scalar);
+        let merged = self.view.merged.get(home).map(|merged| &merged.shown.value);
         merged.or(writes.last().map(|(_, value)| value)).cloned()
     }
 
@@ -230,7 +226,7 @@ impl Attempt<'_> {
             || self.is_made(id)
             || self.fresh.asserted.contains(&home_id)
             || self.noted.asserted.contains(&home_id)
-            || self.reducer.is_asserted(home_id);
+            || self.view.is_asserted(home_id);
         if !is_asserted {
             let order = self.key(id);
             self.push(TreeOp::Create {

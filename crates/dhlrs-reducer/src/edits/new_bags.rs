@@ -42,7 +42,7 @@ impl Attempt<'_> {
         if bag.depth() >= DEPTH_MAX || self.is_adding() {
             return None;
         }
-        let is_untouched = self.reducer.is_untouched(bag) && !self.has_taken_slots();
+        let is_untouched = self.view.head.tree.is_untouched(bag) && !self.has_taken_slots();
         let is_plain = |row: &Row| {
             let path = path_below(path, &row.label);
             let is_free =

@@ -6,11 +6,10 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Bag, BagNode, Change, Content, NodeId, Op, Placed, Value};
-use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_feed::{Cell, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::Path;
-use dhlrs_policy::ShareWriter;
 
-use crate::{Attempt, IntentError, Reducer};
+use crate::{Attempt, IntentError};
 
 /// The bags whose content was replaced during an attempt.
 #[doc(hidden)]
@@ -22,33 +21,6 @@ pub struct Replacements {
     pub cleared_shares: Vec<Path<'static>>,
     /// The first path at which a merge policy kept a value other than the one written.
     pub outranked: Option<Path<'static>>,
-}
-
-impl Reducer {
-    /// Starts an attempt under the merge rules of a store: records are removed whole, merge policies apply,
-    /// and a replaced bag is written as a diff. If the diff is too large, the write is retried without
-    /// `writes_differences`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn store_attempt(
-        &self,
-        bag: &Bag,
-        shares: ShareWriter,
-        writes_differences: bool,
-    ) -> Attempt<'_> {
-        self.attempt(bag, OnConcurrentWrite::Keep)
-            .sharing(shares)
-            .removing_whole(true)
-            .writing_differences(writes_differences)
-    }
-
-    /// Returns the counters and the policy-merged values in the subtree rooted at `top`.
-    #[doc(hidden)]
-    pub fn merged_nodes<'a>(&'a self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {
-        let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
-        (nodes.take_while(|_| self.has_shares()))
-            .filter(|node| self.merged.get(node.id()).is_some())
-    }
 }
 
 impl Attempt<'_> {
@@ -184,13 +156,13 @@ impl Attempt<'_> {
         }
         self.confirmed.push((id, Cell::Scalar, Value::Null));
         self.fresh.hidden_nulls.insert(id);
-        self.reducer.merged.get(id).is_none().then_some(())
+        self.view.merged.get(id).is_none().then_some(())
     }
 
     /// Records that a bag is about to be cleared so that a branch can replace its content.
     pub(crate) fn note_cleared_for_branch(&mut self, id: NodeId) {
         if let Some(bag) = self.bag.node_by_id(id)
-            && self.reducer.merged_nodes(bag).any(|node| node.id() != id)
+            && self.view.merged_nodes(bag).any(|node| node.id() != id)
         {
             self.fresh.replacements.cleared_shares.push(bag.path());
         }

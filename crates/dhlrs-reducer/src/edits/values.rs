@@ -139,7 +139,7 @@ impl Attempt<'_> {
         if !is_cleared && !self.is_made(id) {
             self.mark_lost_texts(node);
         }
-        let (path, tree) = (self.bound_path(id), &self.reducer.head.tree);
+        let (path, tree) = (self.bound_path(id), &self.view.head.tree);
         let noted = self.fresh.shares.get(&id).or(self.noted.shares.get(&id));
         let is_plain = path.is_none() && self.sharing.adding.is_none() && noted.is_none();
         let known = (!is_plain || tree.may_have_shares).then(|| tree.nodes.get(&node.id()));
@@ -158,7 +158,7 @@ impl Attempt<'_> {
             && known.is_some()
             && !value.is_null()
             && let Some(amount) = &self.sharing.adding
-            && let Some(running) = self.reducer.merged.running(node.id())
+            && let Some(running) = self.view.merged.running(node.id())
             && !self.has_policy(&path)
         {
             let write = running.add(amount, &mut self.sharing.writer);
@@ -166,7 +166,7 @@ impl Attempt<'_> {
         }
         let shares = match (noted, known) {
             (Some(noted), _) => noted.clone(),
-            (None, Some(known)) => tree.live_shares(&self.reducer.head.causality, known),
+            (None, Some(known)) => tree.live_shares(&self.view.head.causality, known),
             (None, None) => Shares::default(),
         };
         self.write_shared((id, node), &path, value, (shares, is_cleared))
@@ -191,7 +191,7 @@ impl Attempt<'_> {
             ..
         } = &mut self.sharing;
         let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
-        let policies = self.reducer.policies();
+        let policies = &self.view.merged.policies;
         let checked = policy.filter(|_| self.is_of_caller && adding.is_none());
         let checked = checked.map_or(Ok(()), |policy| shares.check(value, policy, policies));
         // A text that was moved away from its binding still merges, because other replicas may be editing it.

@@ -40,7 +40,7 @@ impl Attempt<'_> {
                 // Another replica may have converted the list into a bag.
                 (Some(Value::List(_)), Content::Value(new)) => {
                     new.as_list().is_none()
-                        && self.reducer.merged.get(id).is_none()
+                        && self.view.merged.get(id).is_none()
                         && !self.has_policy(&path)
                 }
                 _ => false,
@@ -76,7 +76,7 @@ impl Attempt<'_> {
         if !self.is_granted(&remove) || !self.is_granted(&create) {
             return Ok(false);
         }
-        if old.is_bag() && self.reducer.has_too_many_overruled() {
+        if old.is_bag() && self.view.head.kept.records.is_full() {
             return Err(IntentError::conflicts_full(old.path()));
         }
         self.remove_rivals(id)?;
@@ -117,7 +117,7 @@ impl Attempt<'_> {
 
     /// Removes the hidden rivals of a bag node that leaves its label. They would appear otherwise.
     pub(crate) fn remove_rivals(&mut self, id: NodeId) -> Result<(), IntentError> {
-        let tree = &self.reducer.head.tree;
+        let tree = &self.view.head.tree;
         if !tree.rivals.hide_any() || self.is_made(id) || self.has_left(id) {
             return Ok(());
         }
@@ -152,8 +152,8 @@ impl Attempt<'_> {
         }) else {
             return Ok(());
         };
-        let written = self.reducer.siblings(node.id(), &Cell::Scalar).pop();
-        let stamp = written.map_or(self.reducer.greatest_stamp(), |(write, _)| write.stamp);
+        let written = self.view.siblings(node.id(), &Cell::Scalar).pop();
+        let stamp = written.map_or(self.view.head.greatest, |(write, _)| write.stamp);
         let Some((cell, value)) = opened(stamp, list) else {
             return Ok(());
         };

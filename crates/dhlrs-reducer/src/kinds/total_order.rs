@@ -92,7 +92,7 @@ impl<R: KindReducer> TotalOrder<R> {
     pub fn state(&mut self, reducer: &Reducer) -> &R::State {
         if self.is_taken_back(reducer) {
             // The reducer drops compacted events, so this struct keeps its own copies.
-            let is_settled = |at: &Logged| at.dot.seq <= reducer.base.seq(&at.dot.feed);
+            let is_settled = |at: &Logged| at.dot.seq <= reducer.compactor.base.seq(&at.dot.feed);
             self.events.retain(|at, _| is_settled(at));
             self.read.clear();
             self.begin_at(None);
@@ -103,7 +103,7 @@ impl<R: KindReducer> TotalOrder<R> {
             let read = self.read.get(&feed).map_or(0, |(seq, ..)| *seq);
             // Reading copies of the events unpacks only one block at a time. Unpacking all blocks would use as much
             // memory as the tree.
-            let branch = reducer.tail.get(&feed).filter(|_| read < end.seq);
+            let branch = reducer.log.tail.get(&feed).filter(|_| read < end.seq);
             let events = branch.into_iter().flat_map(|branch| {
                 branch.copies_backwards(None::<fn(&[StoredEvent]) -> bool>, &all)
             });
@@ -155,7 +155,7 @@ impl<R: KindReducer> TotalOrder<R> {
                 at.next()
                     .is_some_and(|stored| stored.event.dot.seq == *seq && stored.id == *id)
             };
-            let is_settled = *seq <= reducer.base.seq(feed);
+            let is_settled = *seq <= reducer.compactor.base.seq(feed);
             reducer.is_open(feed) != *was_open || !is_settled && !is_there()
         })
     }

@@ -10,8 +10,9 @@ use dhlrs_clock::Stamp;
 use dhlrs_feed::{Event, HomePath, Payload, TreeOp};
 use smallvec::SmallVec;
 
-use crate::Reducer;
+use crate::EventHistory;
 use crate::log::block::{Block, StoredEvent};
+use crate::tree::Tree;
 use crate::tree::node::first_label;
 
 /// The maximum number of keys to which Moves and Renames extend a filter.
@@ -102,48 +103,45 @@ impl BranchFilter {
             self.add_way(parent);
         }
     }
-}
 
-impl Reducer {
-    /// Returns the wanted events that a filter selects, the newest first. The filter is extended by the bag nodes that
+    /// Returns the wanted events that the filter selects, newest first. The filter is extended by the bag nodes that
     /// wanted or compacted Moves and Renames connect with its branches. `None`: there are too many of those.
     pub(crate) fn connected_events(
-        &self,
-        mut filter: BranchFilter,
+        mut self,
+        history: EventHistory<'_>,
         is_wanted: impl Fn(&Event) -> bool,
     ) -> Option<Vec<Event>> {
-        self.follow_compacted(&mut filter);
+        self.follow_compacted(&history.base.tree);
         for _ in 0..FILTER_PASSES_MAX {
-            let known = filter.0.len();
+            let known = self.0.len();
             if known > FILTER_KEYS_MAX {
                 return None;
             }
-            let events = self.copied_log(None, &filter);
-            let events = events.filter(|event| is_wanted(event) && filter.has_any(keys_of(event)));
+            let events = history.copied_log(None, &self);
+            let events = events.filter(|event| is_wanted(event) && self.has_any(keys_of(event)));
             let events = Vec::from_iter(events);
             for event in &events {
                 if let Payload::Tree(op @ (TreeOp::Move { .. } | TreeOp::Rename { .. })) =
                     &event.payload
                 {
-                    filter.follow(op.node(), new_parent(op), claimed_label(op).as_ref());
+                    self.follow(op.node(), new_parent(op), claimed_label(op).as_ref());
                 }
             }
-            self.follow_compacted(&mut filter);
-            if filter.0.len() == known {
+            self.follow_compacted(&history.base.tree);
+            if self.0.len() == known {
                 return Some(events);
             }
         }
         None
     }
 
-    fn follow_compacted(&self, filter: &mut BranchFilter) {
-        let tree = &self.base.tree;
+    fn follow_compacted(&mut self, tree: &Tree) {
         let home = |id| Some(tree.nodes.peek(&id)?.home.clone());
         for node in tree.nodes.pages.unusual() {
             let rare = node.rare();
             if rare.edge.is_some() || rare.renamed.is_some() {
                 let parent = rare.edge.as_ref().and_then(|edge| home(edge.parent));
-                filter.follow(&node.home, parent.as_ref(), node.label().as_ref());
+                self.follow(&node.home, parent.as_ref(), node.label().as_ref());
             }
         }
         // A later event can undo these Moves.
@@ -153,7 +151,7 @@ impl Reducer {
             };
             let former = entry.replaced.iter().flatten().map(|edge| edge.parent);
             for parent in former.chain([entry.parent]).filter_map(home) {
-                filter.follow(&node.home, Some(&parent), node.label().as_ref());
+                self.follow(&node.home, Some(&parent), node.label().as_ref());
             }
         }
     }

@@ -3,15 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::{Dot, Stamp};
-use dhlrs_feed::{Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, Payload, TreeOp};
+use dhlrs_feed::{
+    Dep, Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, Payload, TreeOp,
+};
 use dhlrs_identity::PublicKey;
+use dhlrs_policy::Policies;
 
-use crate::Reducer;
 use crate::log::block::StoredEvent;
 use crate::log::branch_filter::BranchFilter;
-use crate::log::delivery::{Delivery, Parked};
+use crate::log::delivery::{Parked, Waits};
+use crate::log::event_log::EventLog;
 use crate::log::rank::Rank;
+use crate::log::tail::Tail;
 use crate::tree::Tree;
+use crate::tree::world::World;
 
 /// A stored event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,32 +61,41 @@ impl Logged {
     }
 }
 
-impl Reducer {
+/// The stored events of a replica, with their verdicts.
+#[derive(Clone, Copy, Debug)]
+pub struct EventHistory<'a> {
+    pub(crate) log: &'a EventLog,
+    pub(crate) base: &'a World,
+    pub(crate) head: &'a World,
+    pub(crate) policies: &'a Policies,
+}
+
+impl<'a> EventHistory<'a> {
     /// The feeds of an author that have stored events.
-    pub fn feeds_of(&self, author: PublicKey) -> impl Iterator<Item = &FeedId> {
-        let from = self.tail.range(FeedId::new(author, Epoch::default())..);
+    pub fn feeds_of(self, author: PublicKey) -> impl Iterator<Item = &'a FeedId> {
+        let from = self.log.tail.range(FeedId::new(author, Epoch::default())..);
         let feeds = from.map(|(feed, _)| feed);
         feeds.take_while(move |feed| feed.author == author)
     }
 
     /// Returns the stored events of a feed after sequence number `above`, in order. Compacted events are no longer
     /// stored.
-    pub fn events_of(&self, feed: &FeedId, above: u64) -> impl Iterator<Item = Stored<'_>> {
+    pub fn events_of(self, feed: &FeedId, above: u64) -> impl Iterator<Item = Stored<'a>> {
         self.with_verdicts(feed, above, |_| true)
     }
 
     /// Returns the stored events of a feed that are invalid or still waiting, without unpacking the other events.
-    pub fn idle_events_of(&self, feed: &FeedId) -> impl Iterator<Item = Stored<'_>> {
+    pub fn idle_events_of(self, feed: &FeedId) -> impl Iterator<Item = Stored<'a>> {
         self.with_verdicts(feed, 0, |verdict| verdict != Verdict::Counts)
     }
 
     fn with_verdicts(
-        &self,
+        self,
         feed: &FeedId,
         above: u64,
         is_wanted: fn(Verdict) -> bool,
-    ) -> impl Iterator<Item = Stored<'_>> {
-        let closed = self.control.closed(feed);
+    ) -> impl Iterator<Item = Stored<'a>> {
+        let closed = self.log.control.closed(feed);
         let progress = self.head.feeds.get(feed);
         let verdict = move |seq| match progress.and_then(|progress| progress.recent.is_void(seq)) {
             Some(false) => Verdict::Counts,
@@ -89,7 +103,7 @@ impl Reducer {
             None if closed.is_some_and(|closed| seq > closed.seq) => Verdict::Void,
             None => Verdict::Waits,
         };
-        let branch = self.tail.get(feed);
+        let branch = self.log.tail.get(feed);
         let numbers = branch
             .into_iter()
             .flat_map(move |stored| stored.above(above));
@@ -107,7 +121,7 @@ impl Reducer {
     /// Whether a valid, applied event changes anything. For example, a Move that would create a cycle has no effect.
     /// Costs O(log Moves). Always `true` for events that a compaction point has settled.
     #[must_use]
-    pub fn has_effect(&self, event: &Event) -> bool {
+    pub fn has_effect(self, event: &Event) -> bool {
         let entry = self.head.tree.moves.entries.get(&Rank::of(event));
         entry.is_none_or(|entry| entry.replaced.is_some())
     }
@@ -115,7 +129,7 @@ impl Reducer {
     /// Returns the timestamp of the feed's last valid applied event, and the count of the feed's invalid events.
     /// Ignores compacted events.
     #[must_use]
-    pub fn reduced_of(&self, feed: &FeedId) -> (Stamp, u64) {
+    pub fn reduced_of(self, feed: &FeedId) -> (Stamp, u64) {
         let Some(progress) = self.head.feeds.get(feed) else {
             return (Stamp::ZERO, 0);
         };
@@ -133,8 +147,8 @@ impl Reducer {
     ///
     /// Returns only events older than `before`, the last position that the caller has read. If `before` is `None`,
     /// starts at the newest event. The iterator is lazy, and costs O(log feeds) per event scanned.
-    pub fn log_of<'a>(
-        &'a self,
+    pub fn log_of(
+        self,
         node: &'a HomePath,
         before: Option<Logged>,
     ) -> impl Iterator<Item = Stored<'a>> {
@@ -142,7 +156,7 @@ impl Reducer {
         // last valid event of each feed.
         let last = move |feed: &FeedId, below: u64| -> Option<Stored<'a>> {
             let progress = self.head.feeds.get(feed)?;
-            let events = self.tail.get(feed)?;
+            let events = self.log.tail.get(feed)?;
             let upto = below.saturating_sub(1);
             let mut counting = events.upto(upto).rev().filter_map(|(seq, stored)| {
                 (progress.recent.is_void(seq) == Some(false)).then_some(stored)
@@ -158,7 +172,7 @@ impl Reducer {
             })
         };
         let mut open: BTreeSet<Logged> = BTreeSet::new();
-        for feed in self.tail.keys() {
+        for feed in self.log.tail.keys() {
             open.extend(last(feed, u64::MAX).map(|stored| Logged::of(stored.event)));
         }
         let all = std::iter::from_fn(move || {
@@ -167,25 +181,25 @@ impl Reducer {
             open.extend(last(&dot.feed, dot.seq).map(|stored| Logged::of(stored.event)));
             Some(stored)
         });
-        all.filter(|stored| concerns(&self.head.tree, &stored.event.payload, node))
+        all.filter(move |stored| concerns(&self.head.tree, &stored.event.payload, node))
     }
 
-    /// Like [`Reducer::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
+    /// Like [`Self::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
     /// skips the blocks of other branches, and finds `before` in O(log events). An event counts as older if its first part is.
     #[doc(hidden)]
-    pub fn copied_log_of<'a>(
-        &'a self,
+    pub fn copied_log_of(
+        self,
         node: &'a HomePath,
         before: Option<Logged>,
     ) -> impl Iterator<Item = Event> {
         let events = self.copied_log(before, &BranchFilter::of(node));
-        events.filter(|event| concerns(&self.head.tree, &event.payload, node))
+        events.filter(move |event| concerns(&self.head.tree, &event.payload, node))
     }
 
-    /// Like [`Reducer::copied_log_of`], and with the events that removed or cleared an ancestor of the bag node.
+    /// Like [`Self::copied_log_of`], and with the events that removed or cleared an ancestor of the bag node.
     #[doc(hidden)]
-    pub fn copied_log_of_removed<'a>(
-        &'a self,
+    pub fn copied_log_of_removed(
+        self,
         node: &'a HomePath,
         before: Option<Logged>,
     ) -> impl Iterator<Item = Event> {
@@ -197,12 +211,12 @@ impl Reducer {
     }
 
     /// Returns at least the valid events before `before` that the filter selects, the newest first.
-    pub(crate) fn copied_log<'a>(
-        &'a self,
+    pub(crate) fn copied_log(
+        self,
         before: Option<Logged>,
         filter: &BranchFilter,
     ) -> impl Iterator<Item = Event> + use<'a> {
-        let counts = |event: &Event| self.is_void(&event.dot) == Some(false);
+        let counts = move |event: &Event| self.head.is_void(&event.dot) == Some(false);
         let is_older = move |event: &Event| {
             before
                 .is_none_or(|before| (event.first_stamp(), event.dot) < (before.stamp, before.dot))
@@ -213,7 +227,7 @@ impl Reducer {
         };
         // The newest remaining event of each feed, with an iterator over the feed's older events.
         let mut feeds = BTreeMap::new();
-        for branch in self.tail.values() {
+        for branch in self.log.tail.values() {
             let events = branch
                 .copies_backwards(before.map(|_| too_new), filter)
                 .map(|(event, _)| event);
@@ -235,53 +249,85 @@ impl Reducer {
         })
     }
 
-    /// Returns the reducer as of `stamp`, built from the locally applied events with timestamps up to `stamp`. Forks
-    /// and feed closures that became known later still apply.
-    ///
-    /// Returns `None` if an event later than `stamp` has been compacted, because the required history is gone. Costs a
-    /// copy of the compacted snapshot, plus applying all stored events up to `stamp`.
+    /// Returns, for each other feed, the last event seen by `event` or by an earlier event of its own feed. Omits
+    /// events that are not stored.
     #[must_use]
-    pub fn at(&self, stamp: Stamp) -> Option<Self> {
-        if self.base.greatest > stamp {
-            return None;
-        }
-        let mut past = Self::of(self.is_rooted, self.base.clone(), self.control.clone());
-        past.retains_all = self.retains_all;
-        past.set_policies(self.policies().clone());
-        past.base_control.clone_from(&self.base_control);
-        let all: Vec<FeedId> = self.tail.keys().copied().collect();
-        let delivery = Delivery {
-            control: &self.control,
-            is_rooted: self.is_rooted,
-            tail: &self.tail,
-            shares_runs: false,
-            events_max: u64::MAX,
-        };
-        delivery.run(
-            &mut past.head,
-            &all,
-            &mut Parked::default(),
-            |feed, last, greatest| {
-                let progress = self.head.feeds.get(feed);
-                progress.is_some_and(|progress| {
-                    let recent = progress.recent.get(last);
-                    let is_void = recent.is_some_and(|recent| recent.stamp.is_none());
-                    last <= progress.seq && (greatest <= stamp || is_void)
-                })
-            },
-        );
-        for (feed, events) in &self.tail {
-            let mut taken = events.clone();
-            taken.drop_above(past.head.seq(feed));
-            if !taken.is_empty() {
-                past.tail.insert(*feed, taken);
+    pub fn seen_by(self, event: &EventDot) -> Vec<Dep> {
+        let seen = self.head.causality.seen_by(event);
+        let named = seen.filter_map(|(feed, seq)| {
+            let stored = self.events_of(&feed, seq.saturating_sub(1)).next()?;
+            (stored.event.dot.seq == seq).then_some(Dep {
+                dot: Dot::new(feed, seq),
+                id: stored.id,
+            })
+        });
+        named.collect()
+    }
+
+    /// Like [`Self::seen_by`], but includes the events that are no longer stored.
+    #[doc(hidden)]
+    pub fn all_seen_by(self, event: &EventDot) -> impl Iterator<Item = Dep> {
+        let seen = self.head.causality.seen_by(event);
+        seen.map(move |(feed, seq)| self.head.dep(Dot::new(feed, seq)))
+    }
+
+    /// Whether a feed's next event has a dependency that is missing from this replica or is on another branch of a
+    /// forked feed. For a local feed, this means that events the author had seen were lost or withdrawn.
+    #[must_use]
+    pub fn is_on_lost_branch(self, feed: &FeedId) -> bool {
+        let next = self.head.seq(feed) + 1;
+        let branch = self.log.tail.get(feed);
+        let first = branch.and_then(|branch| branch.get(next));
+        let count = first.map_or(0, |(event, _)| usize::from(event.following) + 1);
+        let transaction = branch
+            .into_iter()
+            .flat_map(|stored| stored.from(next).take(count));
+        let mut deps = transaction.flat_map(|(_, (event, _))| &event.deps);
+        deps.any(|dep| matches!(self.head.reach(&self.log.control, dep), Err(Waits::For(_))))
+    }
+
+    /// Returns the last timestamp of the transactions that contain `stamp`. An earlier tree has only whole transactions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end_of_transaction(self, stamp: Stamp) -> Stamp {
+        let mut end = stamp;
+        for (_, branch) in self
+            .log
+            .tail
+            .iter()
+            .filter(|(feed, _)| self.head.seq(feed) > 0)
+        {
+            let mut last = 0;
+            for (event, _) in branch.copies_around(stamp) {
+                if event.first_stamp() <= stamp {
+                    last = event.dot.seq + u64::from(event.following);
+                } else if event.dot.seq > last {
+                    break;
+                }
+                end = end.max(event.stamp);
             }
         }
-        for (feed, progress) in &past.head.feeds {
-            past.released.advance(Dot::new(*feed, progress.seq));
-        }
-        past.settle();
-        Some(past)
+        end
+    }
+
+    /// Applies the locally applied events with timestamps up to `stamp` to `past`, and returns these events.
+    pub(crate) fn replay_upto(self, stamp: Stamp, past: &mut World) -> Tail {
+        let all: Vec<FeedId> = self.log.tail.keys().copied().collect();
+        let may_enter = |feed: &FeedId, last, greatest| {
+            self.head.feeds.get(feed).is_some_and(|progress| {
+                let recent = progress.recent.get(last);
+                let is_void = recent.is_some_and(|recent| recent.stamp.is_none());
+                last <= progress.seq && (greatest <= stamp || is_void)
+            })
+        };
+        let delivery = self.log.delivery(false);
+        delivery.run(past, &all, &mut Parked::default(), may_enter);
+        let mut tail = self.log.tail.clone();
+        tail.retain(|feed, events| {
+            events.drop_above(past.seq(feed));
+            !events.is_empty()
+        });
+        tail
     }
 }
 

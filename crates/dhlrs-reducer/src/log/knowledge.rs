@@ -3,19 +3,21 @@
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{Cell, Event, EventDot, FeedId, HomePath, OnConcurrentWrite, Payload, TreeOp};
+use dhlrs_feed::{Cell, Event, EventDot, FeedId, HomePath, OnConcurrentWrite, TreeOp};
 
+use crate::Logged;
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::tree::Tree;
 use crate::tree::node::Node;
-use crate::{Logged, Reducer};
+use crate::tree::shares::{possible_holder, share_label};
+use crate::tree::world::World;
 
 /// The transitive causal history of each event: everything that the author knew of, directly or through other authors.
 /// In contrast, an event has *seen* only its own feed and that feed's direct dependencies.
 #[derive(Clone, Debug)]
 pub struct Knowledge {
-    causality: Causality,
+    pub(crate) causality: Causality,
 }
 
 impl Knowledge {
@@ -40,205 +42,141 @@ impl Knowledge {
     }
 }
 
-impl Reducer {
-    /// Returns a copy of the knowledge of all authors. Costs O(feeds, and the feeds that each depends on).
-    #[must_use]
-    pub fn knowledge(&self) -> Knowledge {
-        let causality = self.head.causality.clone();
-        Knowledge { causality }
+/// `op` must not be a Record.
+pub(crate) fn part_changed_since(
+    head: &World,
+    op: &TreeOp,
+    is_known: &impl Fn(&Logged) -> bool,
+) -> Option<Logged> {
+    let tree = &head.tree;
+    let is_new = |event: &Rank| !is_known(&Logged::from(*event));
+    let target = match op {
+        TreeOp::Move { parent, .. } => Some(parent),
+        _ => None,
+    };
+    let around = std::iter::once(op.node()).chain(target);
+    let mut around = around.flat_map(|home| tree.way_up_from(home));
+    let changed = around.find_map(|id| tree.changes(tree.nodes.get(&id)?).find(is_new));
+    if let Some(changed) = changed {
+        return Some(changed.into());
     }
-
-    /// Returns the events covered by the newest compaction point at or before record number `control`. An author that
-    /// had applied that record knows all of these events.
-    #[must_use]
-    pub fn marked_by(&self, control: u64) -> Option<&VersionVector<FeedId>> {
-        self.control.mark_at(control).map(|mark| &mark.frontier)
+    let rival = rival_of_set(head, op).into_iter();
+    let mut rival = rival.flat_map(|node| node.cells.get(&Cell::Scalar));
+    if let Some((changed, _)) = rival.find(|(rank, _)| is_new(rank)) {
+        return Some((*changed).into());
     }
-
-    /// Returns an event that changed the operation's target and is not in the known set, if any.
-    ///
-    /// | operation | events that change the same thing |
-    /// |---|---|
-    /// | Create | Removes, Clears and Moves of the bag node and the bags around it |
-    /// | Write, Rename, Reorder | as for a Create; other writes of the same cell, Renames, or positions in the same bag |
-    /// | Move | as for a Reorder; Removes, Clears and Moves of the bags around the new position |
-    /// | Remove, Clear | as for a Create; all events about the bag node and the nodes below |
-    /// | Record | as for its parts |
-    #[must_use]
-    pub fn changed_since(&self, op: &TreeOp, is_known: impl Fn(&Logged) -> bool) -> Option<Logged> {
-        op.parts()
-            .find_map(|part| self.part_changed_since(&part, &is_known))
-    }
-
-    fn part_changed_since(
-        &self,
-        op: &TreeOp,
-        is_known: &impl Fn(&Logged) -> bool,
-    ) -> Option<Logged> {
-        let tree = &self.head.tree;
-        let is_new = |event: &Rank| !is_known(&Logged::from(*event));
-        let target = match op {
-            TreeOp::Move { parent, .. } => Some(parent),
-            _ => None,
-        };
-        let around = std::iter::once(op.node()).chain(target);
-        let mut around = around.flat_map(|home| tree.way_up_from(home));
-        let changed = around.find_map(|id| tree.changes(tree.nodes.get(&id)?).find(is_new));
-        if let Some(changed) = changed {
-            return Some(changed.into());
+    let node = tree.nodes.get(&op.node().id())?;
+    let places = |bag: &HomePath| {
+        let places = node.orders_in(bag.id()).iter();
+        places.map(|given| given.rank).find(is_new)
+    };
+    let changed = match op {
+        TreeOp::Create { .. } | TreeOp::Record { .. } => None,
+        TreeOp::Write { cell, .. } => {
+            let writes = node.cells.get(cell).iter().map(|(rank, _)| *rank);
+            writes.chain(kept_losers(head, node, cell)).find(is_new)
         }
-        let rival = self.rival_of_set(op).into_iter();
-        let mut rival = rival.flat_map(|node| node.cells.get(&Cell::Scalar));
-        if let Some((changed, _)) = rival.find(|(rank, _)| is_new(rank)) {
-            return Some((*changed).into());
+        TreeOp::Rename { .. } => node.rare().renames.iter().copied().find(is_new),
+        TreeOp::Reorder { parent, .. } | TreeOp::Move { parent, .. } => places(parent),
+        TreeOp::Remove { .. } | TreeOp::Clear { .. } => {
+            return changed_below(head, op.node().id(), is_known);
         }
-        let node = tree.nodes.get(&op.node().id())?;
-        let places = |bag: &HomePath| {
-            let places = node.orders_in(bag.id()).iter();
-            places.map(|given| given.rank).find(is_new)
-        };
-        let changed = match op {
-            TreeOp::Create { .. } | TreeOp::Record { .. } => None,
-            TreeOp::Write { cell, .. } => {
-                let writes = node.cells.get(cell).iter().map(|(rank, _)| *rank);
-                writes.chain(self.kept_losers(node, cell)).find(is_new)
-            }
-            TreeOp::Rename { .. } => node.rare().renames.iter().copied().find(is_new),
-            TreeOp::Reorder { parent, .. } | TreeOp::Move { parent, .. } => places(parent),
-            TreeOp::Remove { .. } | TreeOp::Clear { .. } => {
-                return self.changed_below(op.node().id(), is_known);
-            }
-        };
-        changed.map(Logged::from)
-    }
+    };
+    changed.map(Logged::from)
+}
 
-    /// Whether a bag node is gone, or remains only as the way to bag nodes that unknown Moves have brought there.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_gone_but_for_moves(&self, id: NodeId, is_known: impl Fn(&Logged) -> bool) -> bool {
-        let nodes = &self.head.tree.nodes;
-        let mut open = Vec::from_iter(nodes.get(&id));
-        while let Some(node) = open.pop() {
-            if node.own_life {
-                return false;
-            }
-            for child in nodes
-                .children(node)
-                .filter(|child| child.is_alive() && !has_unknown_move(child, &is_known))
-            {
-                if child.own_life {
-                    return false;
-                }
-                open.push(child);
-            }
+/// Returns the losing concurrent writes of a value or attribute that were preserved across compaction. They count
+/// as conflicts only as long as the winning write remains.
+fn kept_losers(head: &World, node: &Node, cell: &Cell) -> impl Iterator<Item = Rank> {
+    let losers = head.kept.cells.get(&(node.home.id(), cell.clone()));
+    losers
+        .into_iter()
+        .flat_map(|losers| &losers.writes)
+        .map(|(rank, _)| *rank)
+}
+
+/// A counter starts from the plain value or the start share, whichever is later. Given a Write to one of the two,
+/// returns the other.
+fn rival_of_set<'a>(head: &'a World, op: &TreeOp) -> Option<&'a Node> {
+    let TreeOp::Write {
+        node,
+        cell: Cell::Scalar,
+        ..
+    } = op
+    else {
+        return None;
+    };
+    let nodes = &head.tree.nodes;
+    match share_label(node).zip(possible_holder(node)) {
+        Some((label, holder)) => nodes.get(&holder.id()).filter(|_| label.is_start()),
+        None => {
+            let mut shares = nodes.get(&node.id())?.shares()?.iter();
+            nodes.get(shares.find(|(_, label)| label.is_start())?.0)
         }
-        true
-    }
-
-    /// Returns the losing concurrent writes of a value or attribute that were preserved across compaction. They count
-    /// as conflicts only as long as the winning write remains.
-    fn kept_losers(&self, node: &Node, cell: &Cell) -> impl Iterator<Item = Rank> {
-        let losers = self.head.kept.cells.get(&(node.home.id(), cell.clone()));
-        losers
-            .into_iter()
-            .flat_map(|losers| &losers.writes)
-            .map(|(rank, _)| *rank)
-    }
-
-    /// A counter starts from the plain value or the start share, whichever is later. Given a Write to one of the two,
-    /// returns the other.
-    fn rival_of_set(&self, op: &TreeOp) -> Option<&Node> {
-        let TreeOp::Write {
-            node,
-            cell: Cell::Scalar,
-            ..
-        } = op
-        else {
-            return None;
-        };
-        let nodes = &self.head.tree.nodes;
-        match Self::as_share(node) {
-            Some((label, holder)) => nodes.get(&holder.id()).filter(|_| label.is_start()),
-            None => {
-                let mut shares = nodes.get(&node.id())?.shares()?.iter();
-                nodes.get(shares.find(|(_, label)| label.is_start())?.0)
-            }
-        }
-    }
-
-    /// Returns an event in the subtree of a bag node for which `is_known` is false, if any.
-    fn changed_below(&self, id: NodeId, is_known: &impl Fn(&Logged) -> bool) -> Option<Logged> {
-        let tree = &self.head.tree;
-        let mut open = vec![id];
-        while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
-            let losers = node
-                .cells
-                .iter()
-                .flat_map(|(cell, _)| self.kept_losers(node, cell));
-            let about = node.events().map(|(_, rank)| *rank).chain(losers);
-            let mut about = about.chain(tree.changes(node)).map(Logged::from);
-            if let Some(event) = about.find(|event| !is_known(event)) {
-                return Some(event);
-            }
-            open.extend(tree.children_by_id(node));
-        }
-        None
-    }
-
-    /// Returns the operations that restore the effect of a local event. `is_known` must be true for every event that
-    /// hid or undid the effect. For a Remove or Clear, returns a Remove for each deleted bag node that is visible
-    /// again. For a Write that lost to another write, returns the Write itself.
-    #[must_use]
-    pub fn undone(&self, event: &Event, is_known: impl Fn(&Logged) -> bool) -> Vec<TreeOp> {
-        let Payload::Tree(op) = &event.payload else {
-            return Vec::new();
-        };
-        let parts = op.parts();
-        Vec::from_iter(parts.flat_map(|part| self.part_undone(event.dot, &part, &is_known)))
-    }
-
-    fn part_undone(
-        &self,
-        event: EventDot,
-        op: &TreeOp,
-        is_known: &impl Fn(&Logged) -> bool,
-    ) -> Vec<TreeOp> {
-        let tree = &self.head.tree;
-        let node = tree.nodes.get(&op.node().id()).into_iter();
-        let mut open: Vec<NodeId> = match op {
-            TreeOp::Remove { node, .. } => vec![node.id()],
-            TreeOp::Clear { .. } => node.flat_map(|node| tree.children_by_id(node)).collect(),
-            TreeOp::Write { cell, .. } => {
-                let mut writes = node
-                    .flat_map(|node| node.cells.get(cell))
-                    .map(|(rank, _)| *rank);
-                let write = writes.find(|rank| rank.dot() == event);
-                // Later writes have a greater timestamp.
-                let above: Vec<_> = writes.map(Logged::from).collect();
-                let is_hidden = write.is_some() && !above.is_empty() && above.iter().all(is_known);
-                return is_hidden.then(|| op.clone()).into_iter().collect();
-            }
-            _ => Vec::new(),
-        };
-        let mut undone = Vec::new();
-        while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
-            // A Remove does not apply across a Move that its author had not seen.
-            if !node.is_alive() || has_unknown_move(node, is_known) {
-                continue;
-            }
-            match self.changed_below(node.home.id(), is_known) {
-                Some(_) => open.extend(tree.children_by_id(node)),
-                None => undone.push(TreeOp::Remove {
-                    node: node.home.clone(),
-                    unseen: OnConcurrentWrite::Keep,
-                }),
-            }
-        }
-        undone
     }
 }
 
-fn has_unknown_move(node: &Node, is_known: impl Fn(&Logged) -> bool) -> bool {
+/// Returns an event in the subtree of a bag node for which `is_known` is false, if any.
+fn changed_below(head: &World, id: NodeId, is_known: &impl Fn(&Logged) -> bool) -> Option<Logged> {
+    let tree = &head.tree;
+    let mut open = vec![id];
+    while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
+        let losers = node
+            .cells
+            .iter()
+            .flat_map(|(cell, _)| kept_losers(head, node, cell));
+        let about = node.events().map(|(_, rank)| *rank).chain(losers);
+        let mut about = about.chain(tree.changes(node)).map(Logged::from);
+        if let Some(event) = about.find(|event| !is_known(event)) {
+            return Some(event);
+        }
+        open.extend(tree.children_by_id(node));
+    }
+    None
+}
+
+/// `op` must not be a Record.
+pub(crate) fn part_undone(
+    head: &World,
+    event: EventDot,
+    op: &TreeOp,
+    is_known: &impl Fn(&Logged) -> bool,
+) -> Vec<TreeOp> {
+    let tree = &head.tree;
+    let node = tree.nodes.get(&op.node().id()).into_iter();
+    let mut open: Vec<NodeId> = match op {
+        TreeOp::Remove { node, .. } => vec![node.id()],
+        TreeOp::Clear { .. } => node.flat_map(|node| tree.children_by_id(node)).collect(),
+        TreeOp::Write { cell, .. } => {
+            let mut writes = node
+                .flat_map(|node| node.cells.get(cell))
+                .map(|(rank, _)| *rank);
+            let write = writes.find(|rank| rank.dot() == event);
+            // Later writes have a greater timestamp.
+            let above: Vec<_> = writes.map(Logged::from).collect();
+            let is_hidden = write.is_some() && !above.is_empty() && above.iter().all(is_known);
+            return is_hidden.then(|| op.clone()).into_iter().collect();
+        }
+        _ => Vec::new(),
+    };
+    let mut undone = Vec::new();
+    while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
+        // A Remove does not apply across a Move that its author had not seen.
+        if !node.is_alive() || has_unknown_move(node, is_known) {
+            continue;
+        }
+        match changed_below(head, node.home.id(), is_known) {
+            Some(_) => open.extend(tree.children_by_id(node)),
+            None => undone.push(TreeOp::Remove {
+                node: node.home.clone(),
+                unseen: OnConcurrentWrite::Keep,
+            }),
+        }
+    }
+    undone
+}
+
+pub(crate) fn has_unknown_move(node: &Node, is_known: impl Fn(&Logged) -> bool) -> bool {
     let last_move = node.rare().edge.as_ref();
     last_move.is_some_and(|edge| !is_known(&edge.rank.into()))
 }

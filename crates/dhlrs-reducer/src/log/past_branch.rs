@@ -12,47 +12,32 @@ use crate::log::branch_filter::BranchFilter;
 use crate::log::rank::Rank;
 use crate::tree::child_order::Order;
 use crate::tree::node::Node;
-use crate::{Reducer, looks_displaced};
+use crate::tree::world::World;
+use crate::view::bag_ops::BagUpdater;
+use crate::view::derived_state::DerivedState;
+use crate::{EventHistory, TreeView, looks_displaced};
 
 #[doc(hidden)]
-impl Reducer {
-    /// Returns the last timestamp of the transactions that contain `stamp`. An earlier tree has only whole transactions.
-    #[must_use]
-    pub fn end_of_transaction(&self, stamp: Stamp) -> Stamp {
-        let mut end = stamp;
-        for (_, branch) in self.tail.iter().filter(|(feed, _)| self.head.seq(feed) > 0) {
-            let mut last = 0;
-            for (event, _) in branch.copies_around(stamp) {
-                if event.first_stamp() <= stamp {
-                    last = event.dot.seq + u64::from(event.following);
-                } else if event.dot.seq > last {
-                    break;
-                }
-                end = end.max(event.stamp);
-            }
-        }
-        end
-    }
-
-    /// Returns the branch at these labels in the tree of [`Reducer::at`], with its ancestors but without their other
+impl EventHistory<'_> {
+    /// Returns the branch at these labels in the tree of `Reducer::at`, with its ancestors but without their other
     /// children. If that tree lacks the path, returns the branch of the bag node `instead`, or else an empty tree.
     ///
     /// `None`: only the whole tree can tell. That includes each path in which a label may be a position in a list.
     #[must_use]
     pub fn branch_at(
-        &self,
+        self,
         stamp: Stamp,
         labels: &[Label],
         instead: Option<&HomePath>,
         revision: u64,
     ) -> Option<Bag> {
-        let past = self.reduced_around(stamp, labels, instead)?;
-        let tree = &past.head.tree;
+        let (head, derived) = self.reduced_around(stamp, labels, instead)?;
+        let tree = &head.tree;
         let mut way = vec![NodeId::ROOT];
         for label in labels {
             let bag = *way.last()?;
             // A rival that only its other children keep alive has no Create, so it loses against a bag with one.
-            if bag != NodeId::ROOT && !past.is_asserted(bag)
+            if bag != NodeId::ROOT && !tree.is_asserted(&head.causality, bag)
                 || may_be_list(tree.nodes.get(&bag)?, label)
             {
                 return None;
@@ -63,7 +48,7 @@ impl Reducer {
             way.push(child);
         }
         if way.len() > labels.len() {
-            return past.into_branch(&way, revision);
+            return into_branch(head, derived, &way, revision);
         }
         // The shares of an ancestor may make it a list of scalars.
         if labels
@@ -85,13 +70,12 @@ impl Reducer {
         bag.node_by_id(id).is_some().then_some(bag)
     }
 
-    /// Applies the events up to `stamp` that can affect a path or a bag node to the compacted snapshot.
     fn reduced_around(
-        &self,
+        self,
         stamp: Stamp,
         labels: &[Label],
         node: Option<&HomePath>,
-    ) -> Option<Self> {
+    ) -> Option<(World, DerivedState)> {
         // An invalid event or a cut transaction may hold back events with earlier timestamps.
         if self.base.greatest > stamp
             || labels.is_empty()
@@ -105,38 +89,44 @@ impl Reducer {
         let mut filter = BranchFilter::of(&labels.iter().try_fold(HomePath::root(), below).ok()?);
         labels.iter().for_each(|label| filter.add_claims(label));
         node.into_iter().for_each(|node| filter.add_branch(node));
-        let events = self.connected_events(filter, |event| event.stamp <= stamp)?;
-        let mut past = Self::of(self.is_rooted, self.base.clone(), self.control.clone());
-        past.merged.policies = self.policies().clone();
-        let head = &mut past.head;
+        let events = filter.connected_events(self, |event| event.stamp <= stamp)?;
+        let mut head = self.base.clone();
         head.causality.clone_from(&self.head.causality);
         for event in events.into_iter().rev() {
-            let opened = self.control.feeds.get(&event.dot.feed);
+            let opened = self.log.control.feeds.get(&event.dot.feed);
             let capability = opened.and_then(|opened| opened.capability.as_ref());
             let prefix = capability.map_or(&[][..], |capability| &capability.prefix);
             if let Payload::Tree(op) = &event.payload {
                 (head.tree).apply(&head.causality, Rank::of(&event), op, prefix);
             }
         }
-        past.settle();
-        Some(past)
+        let mut derived = DerivedState::default();
+        derived.merged.policies = self.policies.clone();
+        derived.settle(&mut head);
+        Some((head, derived))
     }
+}
 
-    /// Shows the bag nodes on a way from the root, and the descendants of the last one.
-    fn into_branch(mut self, way: &[NodeId], revision: u64) -> Option<Bag> {
-        let nodes = &mut self.head.tree.nodes;
-        for (bag, child) in way.iter().zip(way.iter().skip(1)) {
-            let mut order = Order::default();
-            order.extend(nodes.slot(child).into_iter());
-            nodes.get_mut(bag)?.inside_mut().order = order;
-        }
-        let view = self.whole_view();
-        let shown = view.nodes.iter().map(|(id, _)| (*id, *id));
-        self.merged.update(&self.head, shown.collect());
-        let mut bag = Bag::new();
-        self.show(&view, &mut bag, revision);
-        Some(bag)
+/// Applies the events up to `stamp` that can affect a path or a bag node to the compacted snapshot.
+/// Shows the bag nodes on a way from the root, and the descendants of the last one.
+fn into_branch(
+    mut head: World,
+    mut derived: DerivedState,
+    way: &[NodeId],
+    revision: u64,
+) -> Option<Bag> {
+    let nodes = &mut head.tree.nodes;
+    for (bag, child) in way.iter().zip(way.iter().skip(1)) {
+        let mut order = Order::default();
+        order.extend(nodes.slot(child).into_iter());
+        nodes.get_mut(bag)?.inside_mut().order = order;
     }
+    let changes = TreeView::new(&head, &derived).whole_view();
+    let shown = changes.nodes.iter().map(|(id, _)| (*id, *id));
+    derived.merged.update(&head, shown.collect());
+    let mut bag = Bag::new();
+    BagUpdater::new(TreeView::new(&head, &derived), &changes, &mut bag, revision).show();
+    Some(bag)
 }
 
 /// Whether a list of scalars may hide the children of a bag, or the label may be a position among them.

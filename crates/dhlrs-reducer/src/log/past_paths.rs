@@ -7,9 +7,9 @@ use dhlrs_clock::Stamp;
 use dhlrs_feed::{Event, HomePath, Payload, TreeOp};
 use dhlrs_path::DEPTH_MAX;
 
-use crate::Reducer;
 use crate::log::branch_filter::BranchFilter;
 use crate::tree::node::first_label;
+use crate::{EventHistory, Reducer};
 
 /// The parents and labels that Moves and Renames have given to bag nodes.
 #[doc(hidden)]
@@ -26,7 +26,8 @@ impl PastPaths {
     /// Collects the Moves and Renames of a reducer, which may lack its current tree. `O(events)`.
     #[must_use]
     pub fn of(reducer: &Reducer) -> Self {
-        Self::from_events(reducer, reducer.copied_log_of(&HomePath::root(), None))
+        let history = reducer.history();
+        Self::from_events(history, history.copied_log_of(&HomePath::root(), None))
     }
 
     /// Like [`PastPaths::of`], only for the bag nodes of the events in the history of `node`.
@@ -38,14 +39,14 @@ impl PastPaths {
                 Payload::Tree(TreeOp::Move { .. } | TreeOp::Rename { .. })
             )
         };
-        match reducer.connected_events(BranchFilter::of(node), relocates) {
-            Some(events) => Self::from_events(reducer, events.into_iter()),
+        match BranchFilter::of(node).connected_events(reducer.history(), relocates) {
+            Some(events) => Self::from_events(reducer.history(), events.into_iter()),
             None => Self::of(reducer),
         }
     }
 
-    fn from_events(reducer: &Reducer, newest_first: impl Iterator<Item = Event>) -> Self {
-        let (mut paths, base) = (Self::default(), &reducer.base.tree.nodes);
+    fn from_events(history: EventHistory<'_>, newest_first: impl Iterator<Item = Event>) -> Self {
+        let (mut paths, base) = (Self::default(), &history.base.tree.nodes);
         for node in base.pages.unusual() {
             let id = node.home.id();
             if let Some(edge) = &node.rare().edge {
@@ -62,7 +63,7 @@ impl PastPaths {
         // The newest event comes first, so of two with one timestamp, the winner is kept.
         for event in newest_first {
             match &event.payload {
-                Payload::Tree(TreeOp::Move { node, parent, .. }) if reducer.has_effect(&event) => {
+                Payload::Tree(TreeOp::Move { node, parent, .. }) if history.has_effect(&event) => {
                     let entry = paths.parents.entry((node.id(), event.stamp));
                     entry.or_insert(Some(parent.clone()));
                 }

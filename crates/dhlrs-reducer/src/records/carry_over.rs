@@ -2,35 +2,35 @@
 
 use dhlrs_bag::{Attributes, Content, Value};
 use dhlrs_feed::{Cell, EventDot, HomePath, OrderKey, Payload, TreeOp};
+use dhlrs_policy::Policies;
 
+use crate::MissingWrite;
 use crate::records::overruled::Overruled;
-use crate::{MissingWrite, Reducer};
+use crate::tree::world::World;
 
-impl Reducer {
-    /// Returns the writes that restore each removed record with an edit that `is_shared` denies. They become drafts.
-    pub(crate) fn unshared_records(
-        &self,
-        is_shared: impl Fn(&EventDot) -> bool,
-    ) -> Vec<MissingWrite> {
-        let mut writes = Vec::new();
-        for entry in self
-            .head
-            .open_records()
-            .filter_map(|open| open.entry(&self.head, self.policies()))
-        {
-            let mut ranks = entry.values.iter().map(|(rank, _)| *rank);
-            if let Some(edit) = ranks.rfind(|rank| {
-                entry.editors.contains_key(&rank.dot().feed.author) && !is_shared(&rank.dot())
-            }) {
-                writes.extend(ops_of(&entry).into_iter().map(|op| MissingWrite {
-                    origin: edit.into(),
-                    payload: Payload::Tree(op),
-                    is_safe: false,
-                }));
-            }
+/// Returns the writes that restore each removed record with an edit that `is_shared` denies. They become drafts.
+pub(crate) fn unshared_records(
+    head: &World,
+    policies: &Policies,
+    is_shared: impl Fn(&EventDot) -> bool,
+) -> Vec<MissingWrite> {
+    let mut writes = Vec::new();
+    for entry in head
+        .open_records()
+        .filter_map(|open| open.entry(head, policies))
+    {
+        let mut ranks = entry.values.iter().map(|(rank, _)| *rank);
+        if let Some(edit) = ranks.rfind(|rank| {
+            entry.editors.contains_key(&rank.dot().feed.author) && !is_shared(&rank.dot())
+        }) {
+            writes.extend(ops_of(&entry).into_iter().map(|op| MissingWrite {
+                origin: edit.into(),
+                payload: Payload::Tree(op),
+                is_safe: false,
+            }));
         }
-        writes
     }
+    writes
 }
 
 /// Siblings with equal order keys keep the order of their Creates.

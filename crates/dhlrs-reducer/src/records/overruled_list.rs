@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_bag::{Attributes, Name, NodeId, marks};
+use dhlrs_bag::{Attributes, Name, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{HomePath, TreeOp};
 use dhlrs_identity::PublicKey;
@@ -13,36 +13,42 @@ use crate::records::markers::{Editors, Marker};
 use crate::records::overruled::Overruled;
 use crate::records::reconstruction::Rebuilder;
 use crate::records::removal::Removal;
+use crate::records::replaced::{dismissing_ops, kind_at, replaced_at};
 use crate::tree::node::Node;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::view::displaced_labels::label_in_bag;
-use crate::{ConflictKind, NodeConflict, Reducer};
+use crate::{ConflictKind, NodeConflict, TreeView};
 
+/// The records that were removed or replaced whole, and the edits in them that are overruled.
 #[doc(hidden)]
-impl Reducer {
+#[derive(Clone, Copy, Debug)]
+pub struct RemovedRecords<'a> {
+    pub(crate) view: TreeView<'a>,
+}
+
+impl<'a> RemovedRecords<'a> {
     /// Returns the removed records at and below a path that have overruled edits, by path and then by age. Of a record
     /// around the path, only the files below the path are returned, because the reader may have no right to the rest.
     #[must_use]
-    pub fn overruled_near(&self, top: &Path<'_>) -> Vec<(Path<'static>, NodeConflict)> {
+    pub fn overruled_near(self, top: &Path<'_>) -> Vec<(Path<'static>, NodeConflict)> {
         let labels = top.to_labels();
         let top = labels.as_ref().unwrap_or(top);
         let mut conflicts = Vec::new();
         let is_near = |path: &Path<'_>| path.starts_with(top) || top.starts_with(path);
-        let replaced = self
-            .replaced_at(is_near)
-            .into_iter()
-            .map(|(path, entry)| (path, Arc::new(entry)));
+        let TreeView { head, merged } = self.view;
+        let replaced = replaced_at(self.view, is_near).into_iter();
+        let replaced = replaced.map(|(path, entry)| (path, Arc::new(entry)));
         let removed = self.open_at(is_near).into_iter();
-        let removed = removed
-            .filter_map(|(path, open)| Some((path, open.entry(&self.head, self.policies())?)));
+        let removed =
+            removed.filter_map(|(path, open)| Some((path, open.entry(head, &merged.policies)?)));
         for (path, entry) in replaced.chain(removed) {
             if path.starts_with(top) {
                 let values = entry
                     .values
                     .iter()
                     .map(|(rank, value)| sibling(rank, value));
-                let kind = self.kind_at(&path);
+                let kind = kind_at(&head.tree, &path);
                 conflicts.push((
                     path,
                     NodeConflict {
@@ -62,68 +68,67 @@ impl Reducer {
         conflicts
     }
 
+    /// The hashes of the files in removed records that have conflicts, each with its path.
+    #[must_use]
+    pub fn overruled_hashes(self) -> Vec<(Path<'static>, Value)> {
+        let conflicts = self.overruled_near(&Path::ROOT).into_iter();
+        let files = conflicts
+            .filter_map(|(path, conflict)| Some(conflict.record?.files(&path)))
+            .flatten();
+        files
+            .filter_map(|(path, file)| Some((path, file.get(marks::BLOB)?.clone())))
+            .collect()
+    }
+
     /// Returns the paths of the records in which an edit of this author is overruled.
-    pub fn overruled_of(&self, author: PublicKey) -> impl Iterator<Item = Path<'static>> {
-        let own = self
-            .head
-            .open_records()
-            .filter(move |open| open.editors.contains_key(&author));
-        own.map(|open| open.path(&self.head))
+    pub fn overruled_of(self, author: PublicKey) -> impl Iterator<Item = Path<'static>> {
+        let all = self.view.head.open_records();
+        let own = all.filter(move |open| open.editors.contains_key(&author));
+        own.map(move |open| open.path(self.view.head))
     }
 
     /// Whether there may be an overruled edit. O(1).
     #[must_use]
-    pub fn may_have_overruled(&self) -> bool {
-        !self.head.tree.overruled.is_empty()
-            || self.head.tree.rivals.hide_any()
-            || self.head.kept.records.iter().next().is_some()
+    pub fn may_have_overruled(self) -> bool {
+        let World { tree, kept, .. } = self.view.head;
+        !tree.overruled.is_empty() || tree.rivals.hide_any() || kept.records.iter().next().is_some()
     }
 
     /// Returns the ops that close the newest conflict at a path, or with `is_all` those at and below the path.
     #[must_use]
-    pub fn settling_ops(&self, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
+    pub fn settling_ops(self, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
         let labels = top.to_labels();
         let top = labels.as_ref().unwrap_or(top);
         let mut chosen = self.open_at(|path| path.starts_with(top));
         if !is_all {
             chosen = Vec::from_iter(chosen.into_iter().rfind(|(path, _)| path == top));
         }
-        let ops = chosen
-            .iter()
-            .flat_map(|(_, open)| Marker::Settled.ops(&self.head.tree, open.home, &open.editors));
-        ops.chain(self.dismissing_ops(top, is_all)).collect()
+        let tree = &self.view.head.tree;
+        let chosen = chosen.iter();
+        let ops = chosen.flat_map(|(_, open)| Marker::Settled.ops(tree, open.home, &open.editors));
+        ops.chain(dismissing_ops(tree, top, is_all)).collect()
     }
 
     /// Returns the ops from which an author learns of its overruled edits if it begins at a compaction point.
     #[must_use]
-    pub fn overruled_marker_ops(&self) -> Vec<TreeOp> {
-        let open = self.head.open_records();
-        open.flat_map(|open| Marker::Overruled.ops(&self.head.tree, open.home, &open.editors))
+    pub fn overruled_marker_ops(self) -> Vec<TreeOp> {
+        let open = self.view.head.open_records();
+        open.flat_map(|open| Marker::Overruled.ops(&self.view.head.tree, open.home, &open.editors))
             .collect()
     }
 
     /// Whether so many overruled edits are open that this replica refuses to remove records.
     #[must_use]
-    pub fn has_too_many_overruled(&self) -> bool {
-        self.head.kept.records.is_full()
-    }
-
-    /// Whether a bag node is gone, and was removed whole.
-    pub(crate) fn is_retired(&self, id: NodeId) -> bool {
-        let tree = &self.head.tree;
-        tree.nodes
-            .get(&id)
-            .is_some_and(|node| !node.is_alive() && tree.is_retired(node))
+    pub fn has_too_many_overruled(self) -> bool {
+        self.view.head.kept.records.is_full()
     }
 
     fn open_at(
-        &self,
+        self,
         is_wanted: impl Fn(&Path<'_>) -> bool,
-    ) -> Vec<(Path<'static>, OpenRecord<'_>)> {
-        let all = self
-            .head
-            .open_records()
-            .map(|open| (open.path(&self.head), open));
+    ) -> Vec<(Path<'static>, OpenRecord<'a>)> {
+        let head = self.view.head;
+        let all = head.open_records().map(|open| (open.path(head), open));
         let mut below = Vec::from_iter(all.filter(|(path, _)| is_wanted(path)));
         below.sort_by_cached_key(|(path, open)| (path.to_string(), open.latest()));
         below

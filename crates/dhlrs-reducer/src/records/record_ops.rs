@@ -100,7 +100,7 @@ impl Attempt<'_> {
 
     /// Returns the op that removes a record whole.
     fn retire(&mut self, record: NodeId) -> Result<TreeOp, IntentError> {
-        if self.reducer.has_too_many_overruled() {
+        if self.view.head.kept.records.is_full() {
             return Err(IntentError::conflicts_full(self.path(record)));
         }
         let node = self.home(record)?;
@@ -171,7 +171,7 @@ impl Attempt<'_> {
         if self.is_converted_item(node) {
             return true;
         }
-        let tree = &self.reducer.head.tree;
+        let tree = &self.view.head.tree;
         let is_unit =
             node.parent().is_some_and(marks::is_marked_list) || self.has_dependent_shares(node);
         (is_unit || node.is_bag())
@@ -186,8 +186,8 @@ impl Attempt<'_> {
     /// An edit of a merged text means nothing without the earlier ones.
     fn has_dependent_shares(&self, node: BagNode<'_>) -> bool {
         let id = node.id();
-        let holder = (self.reducer.merged.get(id)).filter(|merged| !merged.is_hidden);
-        let shares = holder.and_then(|_| self.reducer.head.tree.nodes.get(&id)?.shares());
+        let holder = (self.view.merged.get(id)).filter(|merged| !merged.is_hidden);
+        let shares = holder.and_then(|_| self.view.head.node(id)?.shares());
         shares.is_some_and(|shares| {
             shares
                 .values()

@@ -14,120 +14,113 @@ use crate::records::removal::Removal;
 use crate::tree::Tree;
 use crate::tree::node::Node;
 use crate::view::displaced_labels::label_in_bag;
-use crate::{ConflictKind, Reducer};
+use crate::{ConflictKind, TreeView};
 
-impl Reducer {
-    /// Returns the hidden values at the wanted paths, each as a removed record. O(hidden values).
-    pub(super) fn replaced_at(
-        &self,
-        is_wanted: impl Fn(&Path<'_>) -> bool,
-    ) -> Vec<(Path<'static>, Overruled)> {
-        let hidden = self
-            .head
-            .tree
-            .hidden_values()
-            .filter(|(path, _)| is_wanted(path));
-        let mut entries =
-            Vec::from_iter(hidden.filter_map(|(path, node)| Some((path, self.entry_of(node)?))));
-        entries.sort_by_cached_key(|(path, entry)| {
-            (
-                path.to_string(),
-                entry.values.first().map(|(rank, _)| *rank),
-            )
-        });
-        entries
-    }
+/// Returns the hidden values at the wanted paths, each as a removed record. O(hidden values).
+pub(super) fn replaced_at(
+    view: TreeView<'_>,
+    is_wanted: impl Fn(&Path<'_>) -> bool,
+) -> Vec<(Path<'static>, Overruled)> {
+    let hidden = view.head.tree.hidden_values();
+    let hidden = hidden.filter(|(path, _)| is_wanted(path));
+    let mut entries =
+        Vec::from_iter(hidden.filter_map(|(path, node)| Some((path, entry_of(view, node)?))));
+    entries.sort_by_cached_key(|(path, entry)| {
+        (
+            path.to_string(),
+            entry.values.first().map(|(rank, _)| *rank),
+        )
+    });
+    entries
+}
 
-    /// Returns the ops that remove the hidden values at a path, or with `is_all` those at and below the path.
-    pub(super) fn dismissing_ops(&self, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
-        let tree = &self.head.tree;
-        let chosen = tree
-            .hidden_values()
-            .filter(|(path, _)| path == top || is_all && path.starts_with(top));
-        let mut ops = Vec::new();
-        for (_, node) in chosen {
-            if node.shows.is_shown {
-                ops.extend(
-                    tree.nodes
-                        .children(node)
-                        .filter(|item| item.is_alive())
-                        .map(removal_of),
-                );
-            } else {
-                ops.push(removal_of(node));
-            }
-        }
-        ops
-    }
-
-    /// Returns the kind of the conflict of a record that is gone from this path.
-    pub(super) fn kind_at(&self, path: &Path<'_>) -> ConflictKind {
-        let tree = &self.head.tree;
-        let found = path.steps().try_fold(NodeId::ROOT, |bag, step| {
-            tree.keeper(bag, &dhlrs_bag::Label::new(step.label()?).ok()?)
-        });
-        let has_won = |node: &Node| {
-            node.has_predecessor()
-                || node.is_shadowing()
-                || node
-                    .slot()
-                    .is_some_and(|slot| !tree.rivals.losers_at(&slot).is_empty())
-        };
-        if found
-            .and_then(|id| tree.nodes.get(&id))
-            .is_some_and(has_won)
-        {
-            ConflictKind::Replaced
+/// Returns the ops that remove the hidden values at a path, or with `is_all` those at and below the path.
+pub(super) fn dismissing_ops(tree: &Tree, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
+    let chosen = tree
+        .hidden_values()
+        .filter(|(path, _)| path == top || is_all && path.starts_with(top));
+    let mut ops = Vec::new();
+    for (_, node) in chosen {
+        if node.shows.is_shown {
+            ops.extend(
+                tree.nodes
+                    .children(node)
+                    .filter(|item| item.is_alive())
+                    .map(removal_of),
+            );
         } else {
-            ConflictKind::Removed
+            ops.push(removal_of(node));
         }
     }
+    ops
+}
 
-    fn entry_of(&self, hidden: &Node) -> Option<Overruled> {
-        let (tree, causality) = (&self.head.tree, &self.head.causality);
-        let removal = Removal::of(tree, causality, hidden);
-        let mut entry =
-            Rebuilder::new(&removal, self.policies(), BTreeSet::new()).build(Editors::new())?;
-        let (bag, label) = hidden.slot()?;
-        let winner = if hidden.shows.is_shown {
-            hidden
-        } else {
-            tree.nodes.get(&tree.keeper(bag, &label)?)?
-        };
-        let lost = match &entry.record.content {
-            Content::Value(value) => value.clone(),
-            Content::Branch(_) => Value::Null,
-        };
-        let shown = self.value_of(winner).cloned().unwrap_or_default();
-        let lost_at = if hidden.shows.is_shown {
-            None
-        } else {
-            tree.bid(causality, hidden)
-        };
-        let values = [
-            (lost_at.or_else(|| self.latest_below(hidden)), lost),
-            (tree.bid(causality, winner), shown),
-        ];
-        entry.values = Vec::from_iter(
-            values
-                .into_iter()
-                .filter_map(|(rank, value)| Some((rank?, value))),
-        );
-        entry.values.sort_by_key(|(rank, _)| *rank);
-        Some(entry)
+/// Returns the kind of the conflict of a record that is gone from this path.
+pub(super) fn kind_at(tree: &Tree, path: &Path<'_>) -> ConflictKind {
+    let found = path.steps().try_fold(NodeId::ROOT, |bag, step| {
+        tree.keeper(bag, &dhlrs_bag::Label::new(step.label()?).ok()?)
+    });
+    let has_won = |node: &Node| {
+        node.has_predecessor()
+            || node.is_shadowing()
+            || node
+                .slot()
+                .is_some_and(|slot| !tree.rivals.losers_at(&slot).is_empty())
+    };
+    if found
+        .and_then(|id| tree.nodes.get(&id))
+        .is_some_and(has_won)
+    {
+        ConflictKind::Replaced
+    } else {
+        ConflictKind::Removed
     }
+}
 
-    /// Returns the latest bid among the descendants of a bag node, or else its latest event.
-    fn latest_below(&self, top: &Node) -> Option<Rank> {
-        let (tree, causality) = (&self.head.tree, &self.head.causality);
-        let removal = Removal::of(tree, causality, top);
-        let bids = removal
-            .nodes()
-            .skip(1)
-            .filter_map(|node| tree.bid(causality, node));
-        bids.max()
-            .or_else(|| top.events().map(|(_, rank)| *rank).max())
-    }
+fn entry_of(view: TreeView<'_>, hidden: &Node) -> Option<Overruled> {
+    let (tree, causality) = (&view.head.tree, &view.head.causality);
+    let removal = Removal::of(tree, causality, hidden);
+    let mut entry =
+        Rebuilder::new(&removal, &view.merged.policies, BTreeSet::new()).build(Editors::new())?;
+    let (bag, label) = hidden.slot()?;
+    let winner = if hidden.shows.is_shown {
+        hidden
+    } else {
+        tree.nodes.get(&tree.keeper(bag, &label)?)?
+    };
+    let lost = match &entry.record.content {
+        Content::Value(value) => value.clone(),
+        Content::Branch(_) => Value::Null,
+    };
+    let shown = view.value_of(winner).cloned().unwrap_or_default();
+    let lost_at = if hidden.shows.is_shown {
+        None
+    } else {
+        tree.bid(causality, hidden)
+    };
+    let values = [
+        (lost_at.or_else(|| latest_below(view, hidden)), lost),
+        (tree.bid(causality, winner), shown),
+    ];
+    entry.values = Vec::from_iter(
+        values
+            .into_iter()
+            .filter_map(|(rank, value)| Some((rank?, value))),
+    );
+    entry.values.sort_by_key(|(rank, _)| *rank);
+    Some(entry)
+}
+
+/// Returns the latest bid among the descendants of a bag node, or else its latest event.
+fn latest_below(view: TreeView<'_>, top: &Node) -> Option<Rank> {
+    let (tree, causality) = (&view.head.tree, &view.head.causality);
+    let removal = Removal::of(tree, causality, top);
+    let bids = removal
+        .nodes()
+        .skip(1)
+        .filter_map(|node| tree.bid(causality, node));
+    bids.max()
+        .or_else(|| top.events().map(|(_, rank)| *rank).max())
 }
 
 impl Tree {

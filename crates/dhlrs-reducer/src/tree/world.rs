@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{
     Capability, Dep, Event, EventDot, EventId, FeedEnd, FeedId, PackedRun, Payload, TreeOp,
@@ -19,6 +20,7 @@ use crate::log::rank::Rank;
 use crate::log::recents::{Recent, Recents};
 use crate::tree::Tree;
 use crate::tree::kept_conflicts::KeptConflicts;
+use crate::tree::node::Node;
 
 /// The state produced by applying a set of events.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -85,9 +87,18 @@ impl World {
         self.tree.removes = removes;
     }
 
+    /// Whether an event is invalid. `None`: it is not processed yet, or no longer tracked.
+    pub(crate) fn is_void(&self, dot: &EventDot) -> Option<bool> {
+        self.feeds.get(&dot.feed)?.recent.is_void(dot.seq)
+    }
+
     /// Returns the timestamp of a processed event, or `None` if the event is invalid or no longer tracked.
     pub(crate) fn recent_stamp(&self, dot: &EventDot) -> Option<Stamp> {
         self.feeds.get(&dot.feed)?.recent.get(dot.seq)?.stamp
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> Option<&Node> {
+        self.tree.nodes.get(&id)
     }
 
     pub(crate) fn seq(&self, feed: &FeedId) -> u64 {
@@ -101,17 +112,21 @@ impl World {
             .collect()
     }
 
+    /// Whether each listed feed has been applied up to its position in `ends`.
+    pub(crate) fn has_reduced(&self, ends: &[(FeedId, FeedEnd)]) -> bool {
+        ends.iter().all(|(feed, end)| {
+            self.feeds.get(feed).is_some_and(|progress| {
+                let at = progress.recent.get(end.seq);
+                progress.seq >= end.seq && at.is_none_or(|recent| recent.id == end.id)
+            })
+        })
+    }
+
     /// The last applied event of each feed.
     pub(crate) fn frontier(&self) -> BTreeMap<FeedId, FeedEnd> {
-        let ends = self.feeds.iter().filter(|(_, progress)| progress.seq > 0);
-        ends.map(|(feed, progress)| {
-            let end = FeedEnd {
-                seq: progress.seq,
-                id: progress.id,
-            };
-            (*feed, end)
-        })
-        .collect()
+        let feeds = self.feeds.iter();
+        let ends = feeds.filter_map(|(feed, progress)| Some((*feed, progress.end()?)));
+        ends.collect()
     }
 
     /// Returns the sequence number up to which a dependency is effective, or the reason why the dependent event must
@@ -260,9 +275,25 @@ impl World {
         }
         is_written
     }
+
+    /// Drops the history up to the feed positions `last`. Every open feed must have acknowledged the compaction point
+    /// at these positions.
+    pub(crate) fn compact(&mut self, last: &VersionVector<FeedId>, quiet_below: Stamp) {
+        self.tree.compact(&mut self.causality, last, quiet_below);
+        for (feed, progress) in &mut self.feeds {
+            // The event at the frontier is kept, because the first event of a feed depends on it.
+            progress.recent.drop_below(last.get(feed));
+        }
+    }
 }
 
 impl Progress {
+    /// The last applied event; `None` if none was applied.
+    pub(crate) fn end(&self) -> Option<FeedEnd> {
+        let Self { seq, id, .. } = *self;
+        (seq > 0).then_some(FeedEnd { seq, id })
+    }
+
     fn push(&mut self, event: &Event, id: EventId, is_void: bool) {
         let recent = Recent {
             id,
@@ -290,16 +321,4 @@ fn may_write(capability: Option<&Capability>, payload: &Payload) -> bool {
         _ => true,
     };
     is_well_formed && capability.is_none_or(|capability| capability.allows(payload))
-}
-
-impl World {
-    /// Drops the history up to the feed positions `last`. Every open feed must have acknowledged the compaction point
-    /// at these positions.
-    pub(crate) fn compact(&mut self, last: &VersionVector<FeedId>, quiet_below: Stamp) {
-        self.tree.compact(&mut self.causality, last, quiet_below);
-        for (feed, progress) in &mut self.feeds {
-            // The event at the frontier is kept, because the first event of a feed depends on it.
-            progress.recent.drop_below(last.get(feed));
-        }
-    }
 }

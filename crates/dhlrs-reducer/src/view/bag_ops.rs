@@ -15,108 +15,18 @@ use dhlrs_policy::{CONFLICT_ATTRIBUTE, ShareLabel};
 use smallvec::SmallVec;
 
 use crate::tree::child_order::At;
+use crate::tree::node::Node;
 use crate::view::displaced_labels::{label_in_bag, shown_label};
 use crate::view::relocation::Obstacle;
 use crate::view::{BeforeAndNow, OpKind};
-use crate::{NodeView, Reducer, ViewChanges};
+use crate::{NodeView, TreeView, ViewChanges};
 
 /// The number of children of a typical record. Up to this many need no allocation.
 const FEW: usize = 16;
 
-impl Reducer {
-    /// Updates a bag with the result of newly applied events, and returns the changes.
-    ///
-    /// Bag nodes keep the ids that the events assigned. If two children have the same label, the displaced child
-    /// appears as `label~ID`. The changes have the form of the original edits:
-    /// - A bag that was cleared or replaced is reported as one write.
-    /// - A write that also created missing ancestor bags is reported as one insert per new bag node.
-    /// - A conflict is reported as an additional [`ChangeKind::Conflict`].
-    ///
-    /// Usually costs O(changes). Sorting a bag costs O(n log n), and a call after history was applied again costs O(bag
-    /// nodes).
-    pub fn show(&self, changes: &ViewChanges, bag: &mut Bag, revision: u64) -> Vec<Change> {
-        let mut updater = BagUpdater::new(self, changes, bag, revision);
-        // The common case: one bag node got a new value or attribute.
-        if let ([], [id], [(_, OpKind::Other)]) =
-            (&*changes.nodes, &*changes.written, &*changes.applied_ops)
-            && changes.replaced.is_empty()
-        {
-            updater.write(*id);
-        } else {
-            updater.index_changes();
-            updater.run();
-        }
-        updater.report_merged_conflicts();
-        updater.reported
-    }
-
-    /// Refreshes the merged values in a bag that was built by an earlier version or with different merge functions.
-    /// Costs O(bag nodes), unless there never was a share.
-    pub fn show_shares(&self, bag: &mut Bag, revision: u64) -> Vec<Change> {
-        let changes = ViewChanges::default();
-        let mut updater = BagUpdater::new(self, &changes, bag, revision);
-        let mut holders = self.head.tree.holders();
-        holders.sort_unstable();
-        for id in holders {
-            let shares = self
-                .head
-                .tree
-                .nodes
-                .get(&id)
-                .and_then(|stored| stored.shares());
-            for (share, _) in shares.into_iter().flatten() {
-                if updater.bag.node_by_id(*share).is_some() {
-                    updater.apply(Op::Remove { id: *share });
-                }
-            }
-            updater.write(id);
-        }
-        updater.reported
-    }
-
-    /// Writes null to the bag nodes that have a stale share, without reporting a change. The next
-    /// [`Reducer::show_shares`] then reports their values, regardless of what readers have already seen.
-    pub fn forget_shares(
-        &self,
-        bag: &mut Bag,
-        revision: u64,
-        is_stale: impl Fn(&ShareLabel) -> bool,
-    ) {
-        let changes = ViewChanges::default();
-        let mut updater = BagUpdater::new(self, &changes, bag, revision);
-        for id in self.head.tree.holders() {
-            let shares = self
-                .head
-                .tree
-                .nodes
-                .get(&id)
-                .and_then(|stored| stored.shares());
-            let mut shares = shares.into_iter().flatten();
-            if shares.any(|(_, label)| is_stale(label)) {
-                updater.forget_value(id);
-            }
-        }
-    }
-
-    /// Returns the changes that build the whole view from an empty bag, with every visible bag node listed as new.
-    #[must_use]
-    pub fn whole_view(&self) -> ViewChanges {
-        let mut changes = ViewChanges::default();
-        let mut open = vec![NodeId::ROOT];
-        while let Some(bag) = open.pop() {
-            for id in self.children(bag) {
-                changes.nodes.push((id, (None, self.shared_view(id))));
-                open.push(id);
-            }
-        }
-        changes.nodes.sort_unstable_by_key(|(id, _)| *id);
-        changes.written.push(NodeId::ROOT);
-        changes
-    }
-}
-
+/// One update of a bag.
 pub(crate) struct BagUpdater<'a> {
-    pub(crate) reducer: &'a Reducer,
+    pub(crate) source: TreeView<'a>,
     pub(crate) changes: &'a ViewChanges,
     pub(crate) bag: &'a mut Bag,
     pub(crate) revision: u64,
@@ -150,14 +60,14 @@ struct CachedPosition {
 }
 
 impl<'a> BagUpdater<'a> {
-    fn new(
-        reducer: &'a Reducer,
+    pub(crate) fn new(
+        source: TreeView<'a>,
         changes: &'a ViewChanges,
         bag: &'a mut Bag,
         revision: u64,
     ) -> Self {
         Self {
-            reducer,
+            source,
             changes,
             bag,
             revision,
@@ -174,6 +84,47 @@ impl<'a> BagUpdater<'a> {
         }
     }
 
+    pub(crate) fn show(mut self) -> Vec<Change> {
+        let changes = self.changes;
+        // The common case: one bag node got a new value or attribute.
+        if let ([], [id], [(_, OpKind::Other)]) =
+            (&*changes.nodes, &*changes.written, &*changes.applied_ops)
+            && changes.replaced.is_empty()
+        {
+            self.write(*id);
+        } else {
+            self.index_changes();
+            self.run();
+        }
+        self.report_merged_conflicts();
+        self.reported
+    }
+
+    pub(crate) fn show_shares(mut self) -> Vec<Change> {
+        let mut holders = self.source.head.tree.holders();
+        holders.sort_unstable();
+        for id in holders {
+            let shares = self.source.head.node(id).and_then(Node::shares);
+            for (share, _) in shares.into_iter().flatten() {
+                if self.bag.node_by_id(*share).is_some() {
+                    self.apply(Op::Remove { id: *share });
+                }
+            }
+            self.write(id);
+        }
+        self.reported
+    }
+
+    pub(crate) fn forget_shares(mut self, is_stale: impl Fn(&ShareLabel) -> bool) {
+        for id in self.source.head.tree.holders() {
+            let shares = self.source.head.node(id).and_then(Node::shares);
+            let mut shares = shares.into_iter().flatten();
+            if shares.any(|(_, label)| is_stale(label)) {
+                self.forget_value(id);
+            }
+        }
+    }
+
     /// Records the nodes that the changes affect.
     fn index_changes(&mut self) {
         // An automatically created ancestor is logged after the descendant that needed it. So look for bags whose first
@@ -183,7 +134,7 @@ impl<'a> BagUpdater<'a> {
             match kind {
                 OpKind::Create => {
                     self.passed.remove(id);
-                    let Some(node) = self.reducer.head.tree.nodes.get(id) else {
+                    let Some(node) = self.source.head.node(*id) else {
                         continue;
                     };
                     let parent = node.parent().filter(|_| node.shows.is_shown);
@@ -271,7 +222,7 @@ impl<'a> BagUpdater<'a> {
     pub(crate) fn view(&self, id: NodeId) -> Option<Arc<NodeView>> {
         match self.change(id) {
             Some((_, now)) => now.clone(),
-            None => self.reducer.shared_view(id),
+            None => self.source.head.tree.view(id),
         }
     }
 
@@ -299,7 +250,7 @@ impl<'a> BagUpdater<'a> {
 
     /// Returns the nearest preceding sibling of `id` that has already been inserted into `parent`.
     pub(crate) fn after(&mut self, id: NodeId, parent: NodeId) -> Option<NodeId> {
-        let tree = &self.reducer.head.tree;
+        let tree = &self.source.head.tree;
         let last = self.last.get(&parent).copied();
         let at = tree.position(parent, id, last.map(|last| last.at))?;
         let stands = |sibling: &NodeId| self.parent_in_bag(*sibling) == Some(parent);
@@ -332,12 +283,12 @@ impl<'a> BagUpdater<'a> {
             let Some(node) = self.bag.node_by_id(*id).filter(|_| shows) else {
                 return false;
             };
-            let (was, is) = (node.stored_value(), self.reducer.value(*id));
+            let (was, is) = (node.stored_value(), self.source.value(*id));
             // Removing a bag's last child also writes a Clear, so that the empty bag does not appear as Null. Such a
             // Clear is not a replacement.
             let has_left = |child: dhlrs_bag::BagNode<'_>| self.first(child.id()) < self.first(*id);
             let is_emptied = is.is_none()
-                && self.reducer.children(*id).next().is_none()
+                && self.source.children(*id).next().is_none()
                 && node.stored_len() == 1
                 && node.children().any(has_left);
             (touched.contains(id) || was != is) && (was.is_none() || is.is_none()) && !is_emptied
@@ -361,7 +312,7 @@ impl<'a> BagUpdater<'a> {
             return;
         }
         let attributes = self.changed_attributes(id);
-        let scalar = self.reducer.value(id).cloned();
+        let scalar = self.source.value(id).cloned();
         if let Some(value) = scalar {
             self.written.insert(id);
             self.apply(hold(id, Content::Value(value), attributes, false));
@@ -375,7 +326,7 @@ impl<'a> BagUpdater<'a> {
 
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     pub(crate) fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
-        let tree = &self.reducer.head.tree;
+        let tree = &self.source.head.tree;
         let mut open = SmallVec::<(u16, u32), FEW>::new();
         if let Some(inside) = tree.nodes.get(&bag).and_then(|bag| bag.inside()) {
             inside
@@ -405,8 +356,8 @@ impl<'a> BagUpdater<'a> {
             rows.push(Row {
                 depth,
                 label: label_in_bag(id, node.label()?, node.shows.is_displaced),
-                value: self.reducer.value_of(node).cloned(),
-                attributes: self.reducer.attributes_of(node),
+                value: self.source.value_of(node).cloned(),
+                attributes: self.source.attributes_of(node),
                 resolver: None,
             });
             if let Some(inside) = node.inside() {
@@ -467,7 +418,7 @@ impl<'a> BagUpdater<'a> {
             if self.insert_one(id, self.passed.contains(&id)) {
                 continue;
             }
-            let below = self.reducer.children(id).rev();
+            let below = self.source.children(id).rev();
             open.extend(below.filter(|id| self.is_new(*id) && !self.covered.contains(id)));
         }
     }
@@ -492,7 +443,7 @@ impl<'a> BagUpdater<'a> {
             self.step_aside(other);
         }
         let after = self.after(id, parent);
-        let (value, attributes) = (self.reducer.value(id), self.reducer.attributes(id));
+        let (value, attributes) = (self.source.value(id), self.source.attributes(id));
         let mut inside = None;
         if value.is_none() && !is_shell {
             inside = self.rows(id);
@@ -523,7 +474,7 @@ impl<'a> BagUpdater<'a> {
 
     /// Inserts the fields of a new record that the changes omit.
     fn insert_unlisted_fields(&mut self, record: NodeId) {
-        for id in self.reducer.children(record) {
+        for id in self.source.children(record) {
             if self.change(id).is_none() && self.bag.node_by_id(id).is_none() {
                 self.insert_one(id, false);
             }
@@ -536,7 +487,7 @@ impl<'a> BagUpdater<'a> {
             return;
         };
         let stored = node.stored_value();
-        let content = match self.reducer.shown_in(id).map(|_| self.reducer.value(id)) {
+        let content = match self.source.shown_in(id).map(|_| self.source.value(id)) {
             Some(Some(value)) if stored != Some(value) => Some(Content::Value(value.clone())),
             Some(None) if stored.is_some() => Some(Content::Branch(Branch::new())),
             _ => None,
@@ -558,7 +509,7 @@ impl<'a> BagUpdater<'a> {
     /// Replaces a merged value and its number of conflicts without reporting a change, so that the next `write` reports
     /// both. The values that readers have seen are no longer known.
     fn forget_value(&mut self, id: NodeId) {
-        if self.reducer.value(id).is_some() && self.bag.node_by_id(id).is_some() {
+        if self.source.value(id).is_some() && self.bag.node_by_id(id).is_some() {
             let conflict = Name::new(CONFLICT_ATTRIBUTE).map(|name| (name, Value::Int(0)));
             let attributes = AttributesWrite::Merge(conflict.into_iter().collect());
             let forget = hold(id, Content::Value(Value::Null), Some(attributes), false);
@@ -569,7 +520,7 @@ impl<'a> BagUpdater<'a> {
     /// Returns the write that updates the attributes, using Null for deleted attributes. Returns `None` if no attribute
     /// has changed.
     fn changed_attributes(&self, id: NodeId) -> Option<AttributesWrite> {
-        let now = self.reducer.attributes(id);
+        let now = self.source.attributes(id);
         let before = self.bag.node_by_id(id)?.attributes();
         let gone = before.iter().map(|(name, _)| name);
         let gone = gone.filter(|name| now.get(name).is_none());
@@ -600,7 +551,7 @@ impl<'a> BagUpdater<'a> {
     fn report_merged_conflicts(&mut self) {
         for id in &self.changes.merged_conflicts {
             let hidden = self
-                .reducer
+                .source
                 .merged
                 .get(*id)
                 .filter(|merged| merged.is_hidden);

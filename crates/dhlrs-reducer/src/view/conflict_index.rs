@@ -7,7 +7,10 @@ use std::collections::BTreeSet;
 use dhlrs_bag::{BagNode, NodeId, Tree};
 use dhlrs_feed::IdSet;
 
-use crate::{Reducer, looks_displaced};
+use crate::tree::world::World;
+use crate::view::conflict_list::{duplicates, id_write};
+use crate::view::merged_values::MergedValues;
+use crate::{ConflictReader, TreeView, looks_displaced};
 
 /// The number of changed bag nodes that are tracked in a tree of any size.
 const STALE_NODES_MIN: usize = 4096;
@@ -56,21 +59,13 @@ impl ConflictIndex {
         let all = (hash, NodeId::from_bytes([0; 16]))..=(hash, LAST_ID);
         self.items.range(all).map(|(_, item)| *item)
     }
-}
 
-#[doc(hidden)]
-impl Reducer {
-    /// Whether the last [`Reducer::index_conflicts`] has found no conflict, and at most so many bag nodes have changed since.
-    #[must_use]
-    pub fn had_no_conflicts_within(&self, changes_max: usize) -> bool {
-        let index = &self.conflicts;
-        index.found.is_empty() && index.stale_len().is_some_and(|len| len <= changes_max)
+    pub(crate) fn was_empty_within(&self, changes_max: usize) -> bool {
+        self.found.is_empty() && self.stale_len().is_some_and(|len| len <= changes_max)
     }
 
-    /// Updates the index for the shown tree. The first call, and the first after a compaction point, examines all bag nodes.
-    pub fn index_conflicts(&mut self, tree: &Tree) {
-        let mut index = std::mem::take(&mut self.conflicts);
-        let ids = if let Some(mut stale) = index.stale.take().filter(|_| !index.is_lent) {
+    pub(crate) fn update(&mut self, head: &mut World, merged: &MergedValues, tree: &Tree) {
+        let ids = if let Some(mut stale) = self.stale.take().filter(|_| !self.is_lent) {
             // A removed bag and a list have conflicts that depend on their content.
             let shown = Vec::from_iter(stale.iter().filter_map(|id| tree.node_by_id(*id)));
             stale.extend(
@@ -81,88 +76,72 @@ impl Reducer {
             );
             Vec::from_iter(stale)
         } else {
-            index = ConflictIndex::default();
+            *self = Self::default();
             let all = tree.root().stored_walk().map(|visited| visited.node.id());
             all.chain([NodeId::ROOT]).collect()
         };
         for item in &ids {
-            self.head.tree.nodes.pages.pack_surplus();
-            if let Some((list, hash)) = self.hashed_id(tree, *item) {
-                index.items.insert((hash, *item));
-                if index.items_with(hash).nth(1).is_some() {
-                    index.repeats.insert((list, hash));
+            head.tree.nodes.pages.pack_surplus();
+            if let Some((list, hash)) = hashed_id(head, tree, *item) {
+                self.items.insert((hash, *item));
+                if self.items_with(hash).nth(1).is_some() {
+                    self.repeats.insert((list, hash));
                 }
             }
         }
         for id in ids {
-            self.head.tree.nodes.pages.pack_surplus();
+            head.tree.nodes.pages.pack_surplus();
+            let view = TreeView { head, merged };
             let has_conflict = tree.node_by_id(id).is_some_and(|node| {
                 // A label conflict also depends on the claims of the winning sibling.
                 looks_displaced(node.label())
-                    || !self.conflicts_of(id).is_empty()
-                    || self.has_repeat(&mut index, tree, id) && !self.duplicates(node).is_empty()
+                    || !ConflictReader { view }.conflicts_of(id).is_empty()
+                    || self.has_repeat(head, tree, id) && !duplicates(head, node).is_empty()
             });
             if has_conflict {
-                index.found.insert(id);
+                self.found.insert(id);
             } else {
-                index.found.remove(&id);
+                self.found.remove(&id);
             }
         }
-        index.stale = Some(IdSet::default());
-        self.conflicts = index;
+        self.stale = Some(IdSet::default());
     }
 
-    /// Returns a copy with the current tree and with the index, for another thread. Pass the copy's
-    /// [`Reducer::into_conflict_index`] to [`Reducer::return_conflict_index`] before the next call.
-    #[must_use]
-    pub fn lend_conflict_index(&mut self) -> Self {
-        let meanwhile = ConflictIndex {
+    pub(crate) fn lend(&mut self) -> Self {
+        let meanwhile = Self {
             stale: Some(IdSet::default()),
             is_lent: true,
-            ..ConflictIndex::default()
+            ..Self::default()
         };
-        let mut copy = self.snapshot_of_tree();
-        copy.conflicts = std::mem::replace(&mut self.conflicts, meanwhile);
-        copy
+        std::mem::replace(self, meanwhile)
     }
 
-    #[must_use]
-    pub fn into_conflict_index(self) -> ConflictIndex {
-        self.conflicts
-    }
-
-    /// Takes back a lent index, unless the tree was rebuilt in the meantime.
-    pub fn return_conflict_index(&mut self, index: ConflictIndex) {
-        if self.conflicts.is_lent {
-            let changed = std::mem::replace(&mut self.conflicts, index).stale;
-            let nodes = self.head.tree.nodes.len();
-            self.conflicts.outdate(changed.into_iter().flatten(), nodes);
+    pub(crate) fn take_back(&mut self, index: Self, nodes: usize) {
+        if self.is_lent {
+            let changed = std::mem::replace(self, index).stale;
+            self.outdate(changed.into_iter().flatten(), nodes);
         }
     }
 
     /// Whether two children of a bag have the same `id`. Forgets the repeats that have ended.
-    fn has_repeat(&self, index: &mut ConflictIndex, tree: &Tree, list: NodeId) -> bool {
-        while let Some(&repeat) = index.repeats.range((list, 0)..=(list, u64::MAX)).next() {
-            let is_current = |item: &NodeId| self.hashed_id(tree, *item) == Some(repeat);
-            if index
-                .items_with(repeat.1)
-                .filter(is_current)
-                .nth(1)
-                .is_some()
-            {
+    fn has_repeat(&mut self, head: &World, tree: &Tree, list: NodeId) -> bool {
+        while let Some(&repeat) = self.repeats.range((list, 0)..=(list, u64::MAX)).next() {
+            let is_current = |item: &NodeId| hashed_id(head, tree, *item) == Some(repeat);
+            let second = self.items_with(repeat.1).filter(is_current).nth(1);
+            if second.is_some() {
                 return true;
             }
-            index.repeats.remove(&repeat);
+            self.repeats.remove(&repeat);
         }
         false
     }
+}
 
-    /// Returns the parent of a bag, and a hash of that parent and of the bag's field `id`.
-    fn hashed_id(&self, tree: &Tree, item: NodeId) -> Option<(NodeId, u64)> {
-        let item = tree.node_by_id(item)?;
-        let (_, id) = self.id_write(item)?;
-        let list = item.parent()?.id();
-        let hash = blake3::hash(format!("{list} {} {id}", id.type_name()).as_bytes());
-        Some((list, u64::from_le_bytes(*hash.as_bytes().first_chunk()?)))
-    }
+/// Returns the parent of a bag, and a hash of that parent and of the bag's field `id`.
+fn hashed_id(head: &World, tree: &Tree, item: NodeId) -> Option<(NodeId, u64)> {
+    let item = tree.node_by_id(item)?;
+    let (_, id) = id_write(head, item)?;
+    let list = item.parent()?.id();
+    let hash = blake3::hash(format!("{list} {} {id}", id.type_name()).as_bytes());
+    Some((list, u64::from_le_bytes(*hash.as_bytes().first_chunk()?)))
 }

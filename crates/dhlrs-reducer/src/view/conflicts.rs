@@ -4,7 +4,7 @@ use dhlrs_bag::{Attributes, Name, NodeId, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::Cell;
 use dhlrs_identity::PublicKey;
-use dhlrs_path::Path;
+
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
@@ -15,7 +15,8 @@ use crate::tree::rivals::OPENED;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::tree::{Covering, last_stamp};
-use crate::{Logged, Reducer, RemovedRecord};
+use crate::view::lost_texts::LostTexts;
+use crate::{RemovedRecord, TreeView};
 
 /// The kind of a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,12 +97,19 @@ impl NodeConflict {
     }
 }
 
-impl Reducer {
+/// The conflicts in the current tree of a replica.
+#[derive(Clone, Copy, Debug)]
+pub struct ConflictReader<'a> {
+    pub(crate) view: TreeView<'a>,
+}
+
+impl ConflictReader<'_> {
     /// Returns the conflicts of a visible bag node. Conflicts survive compaction, but some may be missing up to the
-    /// timestamp [`Reducer::lacks_conflicts_upto`].
+    /// timestamp [`Reducer::lacks_conflicts_upto`](crate::Reducer::lacks_conflicts_upto).
     #[must_use]
-    pub fn conflicts_of(&self, id: NodeId) -> Vec<NodeConflict> {
-        let Some(node) = self.head.tree.nodes.get(&id) else {
+    pub fn conflicts_of(self, id: NodeId) -> Vec<NodeConflict> {
+        let head = self.view.head;
+        let Some(node) = head.node(id) else {
             return Vec::new();
         };
         let mut conflicts = Vec::new();
@@ -120,24 +128,23 @@ impl Reducer {
             true => ConflictKind::Hidden,
             false => ConflictKind::Concurrent,
         };
-        let values = match self.merged.get(id) {
-            Some(merged) if merged.is_in_conflict() => self
-                .head
-                .tree
-                .live_shares(&self.head.causality, node)
-                .values(),
-            None if kind == ConflictKind::Concurrent => self.differing(node, &Cell::Scalar),
+        let values = match self.view.merged.get(id) {
+            Some(merged) if merged.is_in_conflict() => {
+                head.tree.live_shares(&head.causality, node).values()
+            }
+            None if kind == ConflictKind::Concurrent => head.differing(node, &Cell::Scalar),
             None if node.inside().is_some_and(|inside| inside.hidden.is_some()) => {
-                self.live_siblings(node, &Cell::Scalar)
+                head.live_siblings(node, &Cell::Scalar)
             }
             Some(_) | None => Vec::new(),
         };
-        note(kind, None, self.with_marked_texts(node, values));
+        let texts = LostTexts { view: self.view };
+        note(kind, None, texts.with_marked_texts(node, values));
         for (cell, _) in node.cells.attributes() {
             if let Cell::Attribute(name) = cell
                 && is_data(cell)
             {
-                let values = self.differing(node, cell);
+                let values = head.differing(node, cell);
                 note(ConflictKind::Concurrent, Some(name.clone()), values);
             }
         }
@@ -152,54 +159,19 @@ impl Reducer {
         conflicts
     }
 
-    /// Returns a version number that changes whenever an attachment conflict may have appeared. O(overruled edits).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn file_conflicts_version(&self) -> u64 {
-        // Installing a peer's checkpoint can add conflicts without delivering their events.
-        let begun = self.lacks_conflicts_upto().map_or(0, Stamp::to_bits);
-        let tree = &self.head.tree;
-        let edits = tree
-            .overruled
-            .values()
-            .flat_map(|editors| editors.values())
-            .map(|stamp| stamp.to_bits());
-        let kept = self.head.kept.records.iter().count() as u64;
-        let hidden = tree.rivals.lost.keys().chain(&tree.rivals.shadowing);
-        let hidden = hidden.map(|id| u128::from_le_bytes(*id.as_bytes()) as u64);
-        edits
-            .chain(hidden)
-            .chain([begun, kept])
-            .fold(tree.contested.files, u64::wrapping_add)
-    }
-
-    /// The hashes of the files in removed records that have conflicts, each with its path.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn overruled_hashes(&self) -> Vec<(Path<'static>, Value)> {
-        let conflicts = self.overruled_near(&Path::ROOT).into_iter();
-        let files = conflicts
-            .filter_map(|(path, conflict)| Some(conflict.record?.files(&path)))
-            .flatten();
-        files
-            .filter_map(|(path, file)| Some((path, file.get(marks::BLOB)?.clone())))
-            .collect()
-    }
-
     /// The hashes in all conflicts of attachments, each with its bag node. O(bag nodes).
     #[doc(hidden)]
     #[must_use]
-    pub fn concurrent_hashes(&self) -> Vec<(NodeId, Value)> {
+    pub fn concurrent_hashes(self) -> Vec<(NodeId, Value)> {
         let Ok(cell) = Name::new(marks::BLOB).map(Cell::Attribute) else {
             return Vec::new();
         };
-        let nodes = self.head.tree.nodes.pages.with_attributes();
+        let nodes = self.view.head.tree.nodes.pages.with_attributes();
         let attached = nodes.filter(|node| !node.cells.get(&cell).is_empty());
         let hashes = attached.flat_map(|node| {
             let id = node.home.id();
-            self.differing(&node, &cell)
-                .into_iter()
-                .map(move |hash| (id, hash.value))
+            let hashes = self.view.head.differing(&node, &cell);
+            hashes.into_iter().map(move |hash| (id, hash.value))
         });
         hashes.collect()
     }
@@ -208,35 +180,24 @@ impl Reducer {
     /// O(bag nodes).
     #[doc(hidden)]
     #[must_use]
-    pub fn files_of(&self, author: PublicKey, after: Stamp) -> Vec<(Stamp, Attributes)> {
+    pub fn files_of(self, author: PublicKey, after: Stamp) -> Vec<(Stamp, Attributes)> {
         let Ok(cell) = Name::new(marks::BLOB).map(Cell::Attribute) else {
             return Vec::new();
         };
         let is_new =
             |(rank, _): &(Rank, Value)| rank.stamp > after && rank.dot().feed.author == author;
         let mut files = Vec::new();
-        let nodes = self.head.tree.nodes.pages.with_attributes();
+        let nodes = self.view.head.tree.nodes.pages.with_attributes();
         for node in nodes.filter(|node| node.cells.get(&cell).iter().any(is_new)) {
-            let hashes = self.live_siblings(&node, &cell);
+            let hashes = self.view.head.live_siblings(&node, &cell);
             let own = hashes.iter().filter(|hash| hash.author == author);
             files.extend(own.map(|hash| (hash.stamp, self.file_of(&node, hash))));
         }
         files
     }
 
-    /// The live writes of the shares of a bag node, each with the id of its share.
-    #[must_use]
-    pub fn share_writes(&self, id: NodeId) -> Vec<(NodeId, Logged, Value)> {
-        let shares = self.head.tree.nodes.get(&id).and_then(Node::shares);
-        let writes = shares.into_iter().flatten().filter_map(|(share, _)| {
-            let (logged, value) = self.siblings(*share, &Cell::Scalar).pop()?;
-            Some((*share, logged, value))
-        });
-        writes.collect()
-    }
-
     /// The attributes that were written together with the hash of an attachment.
-    fn file_of(&self, node: &Node, hash: &Sibling) -> Attributes {
+    fn file_of(self, node: &Node, hash: &Sibling) -> Attributes {
         // Compaction keeps only one of several equal values, possibly from a different author.
         let distance = |other: &Sibling| {
             (
@@ -246,48 +207,22 @@ impl Reducer {
         };
         let attributes = marks::FILE_ATTRIBUTES.into_iter().filter_map(|name| {
             let name = Name::new(name).ok()?;
-            let values = self.live_siblings(node, &Cell::Attribute(name.clone()));
+            let cell = Cell::Attribute(name.clone());
+            let values = self.view.head.live_siblings(node, &cell);
             Some((name, values.into_iter().min_by_key(distance)?.value))
         });
         attributes.filter(|(_, value)| !value.is_null()).collect()
     }
 
-    pub(crate) fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
-        let writes = self.head.concurrent_writes(node.home.id(), cell);
-        writes
-            .iter()
-            .map(|(rank, value)| sibling(rank, value))
-            .collect()
-    }
-
-    /// Returns the live writes of a cell, or nothing if their values are all equal.
-    fn differing(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
-        let id = node.home.id();
-        match self.has_several_writes(node, cell) && differ(&self.head.concurrent_writes(id, cell))
-        {
-            true => self.live_siblings(node, cell),
-            false => Vec::new(),
-        }
-    }
-
-    pub(crate) fn has_several_writes(&self, node: &Node, cell: &Cell) -> bool {
-        node.cells.get(cell).len() > 1
-            || self
-                .head
-                .kept
-                .cells
-                .contains_key(&(node.home.id(), cell.clone()))
-    }
-
     /// For a bag that was removed but is still visible, returns the removal and the bag's latest value. Returns `None`
     /// if the bag was not removed, or if an author added a bag node to it after seeing the removal. Saving the whole
     /// record adds such bag nodes, without writing an event for the bag itself.
-    pub(crate) fn remains(&self, bag: &Node) -> Option<Vec<Sibling>> {
-        let head = &self.head;
+    pub(crate) fn remains(self, bag: &Node) -> Option<Vec<Sibling>> {
+        let head = self.view.head;
         let removal = self.removal_of(bag).or_else(|| head.nulling(bag))?;
         let written = head
             .subtree(bag)
-            .flat_map(|node| self.live_siblings(node, &Cell::Scalar));
+            .flat_map(|node| head.live_siblings(node, &Cell::Scalar));
         let latest = written.max_by_key(|value| value.stamp);
         let mut values = vec![sibling(&removal, &Value::Null)];
         values.extend(latest);
@@ -295,10 +230,10 @@ impl Reducer {
         Some(values)
     }
 
-    fn removal_of(&self, bag: &Node) -> Option<Rank> {
-        let head = &self.head;
+    fn removal_of(self, bag: &Node) -> Option<Rank> {
+        let head = self.view.head;
         let has_removals = !head.tree.removes.is_empty() || !head.kept.removals.is_empty();
-        if !has_removals || !bag.shows.is_shown || self.value_of(bag).is_some() {
+        if !has_removals || !bag.shows.is_shown || self.view.value_of(bag).is_some() {
             return None;
         }
         let in_tree = head.removal(bag);
@@ -312,8 +247,8 @@ impl Reducer {
 
     /// Returns the two sides of a label conflict: the latest event that gave the label to this bag node, and the latest
     /// that gave it to the winning sibling.
-    fn claims(&self, node: &Node) -> Vec<Sibling> {
-        let (tree, causality) = (&self.head.tree, &self.head.causality);
+    fn claims(self, node: &Node) -> Vec<Sibling> {
+        let (tree, causality) = (&self.view.head.tree, &self.view.head.causality);
         let Some((bag, label)) = node.parent().zip(node.label()) else {
             return Vec::new();
         };
@@ -334,6 +269,22 @@ impl Reducer {
             .into_iter()
             .map(|rank| sibling(rank, &label))
             .collect()
+    }
+
+    pub(crate) fn files_version(self) -> u64 {
+        let tree = &self.view.head.tree;
+        let edits = tree
+            .overruled
+            .values()
+            .flat_map(|editors| editors.values())
+            .map(|stamp| stamp.to_bits());
+        let kept = self.view.head.kept.records.iter().count() as u64;
+        let hidden = tree.rivals.lost.keys().chain(&tree.rivals.shadowing);
+        let hidden = hidden.map(|id| u128::from_le_bytes(*id.as_bytes()) as u64);
+        edits
+            .chain(hidden)
+            .chain([kept])
+            .fold(tree.contested.files, u64::wrapping_add)
     }
 }
 
@@ -359,6 +310,31 @@ impl World {
             }
         }
         writes
+    }
+
+    pub(crate) fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
+        let writes = self.concurrent_writes(node.home.id(), cell);
+        writes
+            .iter()
+            .map(|(rank, value)| sibling(rank, value))
+            .collect()
+    }
+
+    /// Returns the live writes of a cell, or nothing if their values are all equal.
+    fn differing(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
+        let id = node.home.id();
+        match self.has_several_writes(node, cell) && differ(&self.concurrent_writes(id, cell)) {
+            true => self.live_siblings(node, cell),
+            false => Vec::new(),
+        }
+    }
+
+    pub(crate) fn has_several_writes(&self, node: &Node, cell: &Cell) -> bool {
+        node.cells.get(cell).len() > 1
+            || self
+                .kept
+                .cells
+                .contains_key(&(node.home.id(), cell.clone()))
     }
 
     /// Returns the latest Remove or Clear that deleted a bag node. Returns `None` if a Create or Move of the node is

@@ -4,13 +4,15 @@
 //! A write that would end such a conflict copies each loser into a *marker*: a hidden attribute, whose name has the
 //! timestamp and the author of the losing write. A decision writes null to the markers.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Name, NodeId, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, TreeOp};
 use dhlrs_identity::PublicKey;
 use dhlrs_policy::{Sibling, has_several_words};
 
-use crate::Reducer;
+use crate::TreeView;
 use crate::tree::Covering;
 use crate::tree::contested::{LOST_TEXT, is_lost_text};
 use crate::tree::node::Node;
@@ -18,32 +20,42 @@ use crate::tree::node::Node;
 /// The maximum number of lost texts of one bag node. A further one replaces the oldest.
 const LOST_TEXTS_MAX: usize = 32;
 
-impl Reducer {
-    /// Returns the bag nodes in which a text of this author has lost. The first call examines all unpacked bag nodes.
-    #[doc(hidden)]
-    pub fn lost_texts_of(&mut self, author: PublicKey) -> Vec<NodeId> {
-        let known = self.head.tree.contested.texts.take();
-        let mut ids = known.unwrap_or_else(|| self.contested_ids().collect());
+/// The lost texts in the current tree of a replica.
+#[derive(Clone, Copy)]
+pub(crate) struct LostTexts<'a> {
+    pub(crate) view: TreeView<'a>,
+}
+
+impl LostTexts<'_> {
+    /// Returns the bag nodes in which a text of this author has lost. Drops from `ids` those without lost texts.
+    pub(crate) fn of_author(self, author: PublicKey, ids: &mut BTreeSet<NodeId>) -> Vec<NodeId> {
         let losers = |id: &NodeId| {
-            let node = self
-                .head
-                .tree
-                .nodes
-                .get(id)
-                .filter(|node| node.shows.is_shown);
+            let node = self.view.head.node(*id).filter(|node| node.shows.is_shown);
             node.map(|node| self.lost_texts(node)).unwrap_or_default()
         };
         ids.retain(|id| !losers(id).is_empty());
-        let merged = self.merged.in_conflict().filter(|id| !ids.contains(id));
+        let merged = self
+            .view
+            .merged
+            .in_conflict()
+            .filter(|id| !ids.contains(id));
         let mut own = Vec::from_iter(ids.iter().copied().chain(merged));
         own.retain(|id| losers(id).iter().any(|lost| lost.author == author));
         own.sort_unstable();
-        self.head.tree.contested.texts = Some(ids);
         own
     }
 
-    fn contested_ids(&self) -> impl Iterator<Item = NodeId> {
-        let pages = &self.head.tree.nodes.pages;
+    /// Returns the markers for the texts that a repetition of `value` replaces without having seen them.
+    pub(super) fn markers_of_overtaken(self, node: &Node, value: &Value) -> Vec<TreeOp> {
+        let mut live = self.view.head.live_siblings(node, &Cell::Scalar);
+        live.retain(|lost| {
+            lost.value != *value && lost.value.as_text().is_some_and(has_several_words)
+        });
+        self.marker_ops(node, live, false)
+    }
+
+    pub(crate) fn contested_ids(self) -> impl Iterator<Item = NodeId> {
+        let pages = &self.view.head.tree.nodes.pages;
         let several = pages
             .unusual()
             .filter(|node| node.cells.get(&Cell::Scalar).len() > 1);
@@ -52,11 +64,11 @@ impl Reducer {
             .filter(|node| marker_cells(node).next().is_some());
         (several.map(|node| node.home.id()))
             .chain(marked.map(|node| node.home.id()))
-            .chain(self.head.kept.cells.keys().map(|(id, _)| *id))
+            .chain(self.view.head.kept.cells.keys().map(|(id, _)| *id))
     }
 
     /// Adds the marked texts to the concurrent values of a bag node, which end with the winner or are empty.
-    pub(super) fn with_marked_texts(&self, node: &Node, mut values: Vec<Sibling>) -> Vec<Sibling> {
+    pub(super) fn with_marked_texts(self, node: &Node, mut values: Vec<Sibling>) -> Vec<Sibling> {
         let mut marked = self.marked_texts(node);
         if marked.is_empty() || node.has_children() {
             return values;
@@ -75,20 +87,11 @@ impl Reducer {
     }
 
     /// Returns the markers that accompany a write of a bag node's value. With `decides`, they close its conflict.
-    pub(crate) fn text_marker_ops(&self, node: &Node, decides: bool) -> Vec<TreeOp> {
+    pub(crate) fn text_marker_ops(self, node: &Node, decides: bool) -> Vec<TreeOp> {
         self.marker_ops(node, self.losing_texts(node), decides)
     }
 
-    /// Returns the markers for the texts that a repetition of `value` replaces without having seen them.
-    pub(crate) fn markers_of_overtaken(&self, node: &Node, value: &Value) -> Vec<TreeOp> {
-        let mut live = self.live_siblings(node, &Cell::Scalar);
-        live.retain(|lost| {
-            lost.value != *value && lost.value.as_text().is_some_and(has_several_words)
-        });
-        self.marker_ops(node, live, false)
-    }
-
-    fn marker_ops(&self, node: &Node, mut live: Vec<Sibling>, decides: bool) -> Vec<TreeOp> {
+    fn marker_ops(self, node: &Node, mut live: Vec<Sibling>, decides: bool) -> Vec<TreeOp> {
         let marked = self.marked_texts(node);
         live.retain(|lost| !marked.contains(lost));
         let surplus = (marked.len() + live.len()).saturating_sub(LOST_TEXTS_MAX);
@@ -114,7 +117,7 @@ impl Reducer {
         }))
     }
 
-    fn lost_texts(&self, node: &Node) -> Vec<Sibling> {
+    fn lost_texts(self, node: &Node) -> Vec<Sibling> {
         let mut lost = self.with_marked_texts(node, Vec::new());
         lost.pop();
         lost.extend(self.losing_texts(node));
@@ -122,13 +125,13 @@ impl Reducer {
     }
 
     /// Returns the texts that lose to a concurrent text, and that no write has replaced yet.
-    fn losing_texts(&self, node: &Node) -> Vec<Sibling> {
+    fn losing_texts(self, node: &Node) -> Vec<Sibling> {
         let is_merged_text = node
             .shares()
             .is_some_and(|shares| shares.values().any(|share| share.is_text()));
-        let may_have_losers = match self.merged.get(node.home.id()) {
+        let may_have_losers = match self.view.merged.get(node.home.id()) {
             Some(merged) => is_merged_text && merged.is_in_conflict(),
-            None => self.has_several_writes(node, &Cell::Scalar),
+            None => self.view.head.has_several_writes(node, &Cell::Scalar),
         };
         if !may_have_losers || node.has_children() {
             return Vec::new();
@@ -146,21 +149,23 @@ impl Reducer {
         writes
     }
 
-    fn shown_writes(&self, node: &Node) -> Vec<Sibling> {
+    fn shown_writes(self, node: &Node) -> Vec<Sibling> {
         if node.shares().is_some() {
-            self.head
+            self.view
+                .head
                 .tree
-                .live_shares(&self.head.causality, node)
+                .live_shares(&self.view.head.causality, node)
                 .values()
         } else {
-            self.live_siblings(node, &Cell::Scalar)
+            self.view.head.live_siblings(node, &Cell::Scalar)
         }
     }
 
     /// Returns the texts in the open markers, oldest first.
-    fn marked_texts(&self, node: &Node) -> Vec<Sibling> {
+    fn marked_texts(self, node: &Node) -> Vec<Sibling> {
+        let head = self.view.head;
         let mut marked = Vec::from_iter(marker_cells(node).filter_map(|(cell, name)| {
-            let covering = Covering::of(&self.head.tree, &self.head.causality, node.home.id());
+            let covering = Covering::of(&head.tree, &head.causality, node.home.id());
             let writes = node.cells.get(cell).iter();
             let live = writes.filter(|(rank, _)| !covering.kills_in(cell, &rank.dot()));
             let (_, text) = live.min_by_key(|(_, value)| !value.is_null())?;

@@ -4,23 +4,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{Cell, HomePath, IdMap, TreeOp};
-use dhlrs_policy::{MergedValue, Policies, PolicyName, RunningCount, ShareLabel, lowers_share};
+use dhlrs_feed::IdMap;
+use dhlrs_policy::{MergedValue, Policies, PolicyName, RunningCount};
 
-use crate::Reducer;
 use crate::tree::Tree;
 use crate::tree::node::Node;
-use crate::tree::shares::{possible_holder, share_label};
+use crate::tree::shares::possible_holder;
 use crate::tree::world::World;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MergedValues {
     pub(crate) policies: Policies,
-    by_holder: IdMap<Merged>,
+    pub(crate) by_holder: IdMap<Merged>,
     /// The counters with at least [`RUNNING_SHARES_MIN`] shares.
     running: IdMap<Arc<RunningCount>>,
     /// The policies whose functions were needed but missing, at most [`LACKING_MAX`].
-    lacking: BTreeSet<PolicyName>,
+    pub(crate) lacking: BTreeSet<PolicyName>,
 }
 
 /// The maximum number of missing functions that a reducer remembers.
@@ -164,92 +163,5 @@ impl MergedValues {
             self.running.insert(holder.home.id(), Arc::new(running));
         }
         Some(shown)
-    }
-}
-
-impl Reducer {
-    /// Merges all shares with these functions from now on. [`Reducer::show_shares`] then brings a bag up to date.
-    pub fn set_policies(&mut self, policies: Policies) {
-        self.conflicts = crate::ConflictIndex::default();
-        self.merged = MergedValues {
-            policies,
-            ..MergedValues::default()
-        };
-        self.merged
-            .update(&self.head, self.merged.all(&self.head.tree));
-    }
-
-    /// The functions with which shares are merged.
-    #[must_use]
-    pub const fn policies(&self) -> &Policies {
-        &self.merged.policies
-    }
-
-    /// The policies whose functions were needed for a value and are missing, at most 64.
-    #[must_use]
-    pub const fn lacking_policies(&self) -> &BTreeSet<PolicyName> {
-        &self.merged.lacking
-    }
-
-    /// Whether a bag node has a value that is merged from shares.
-    #[must_use]
-    pub fn has_shares(&self) -> bool {
-        !self.merged.by_holder.is_empty()
-    }
-
-    /// Returns the label of a share and the creation path of the share's parent, or `None` if `node` is not a share.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn as_share(node: &HomePath) -> Option<(ShareLabel, &HomePath)> {
-        share_label(node).zip(possible_holder(node))
-    }
-
-    /// Returns Writes that protect counter totals from compaction. Of two concurrent totals, the total with more
-    /// increments wins, but compaction keeps only the later total. A winning total that is older must therefore be
-    /// written again. O(shares).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn outranked_tallies(&self) -> Vec<TreeOp> {
-        let (tree, causality) = (&self.head.tree, &self.head.causality);
-        let holders = self.merged.by_holder.keys();
-        let shares = holders
-            .filter_map(|id| tree.nodes.get(id)?.shares())
-            .flatten();
-        let outranked = shares.filter_map(|(id, label)| {
-            let node = tree
-                .nodes
-                .get(id)
-                .filter(|node| node.cells.get(&Cell::Scalar).len() > 1)?;
-            let counting = tree.counting_write(causality, node, Some(label))?;
-            let latest = tree.counting_write(causality, node, None)?;
-            (counting != latest).then(|| TreeOp::Write {
-                node: node.home.clone(),
-                cell: Cell::Scalar,
-                value: counting.1.clone(),
-            })
-        });
-        let mut ops = Vec::from_iter(outranked);
-        ops.sort_by_key(|op| op.node().id());
-        ops
-    }
-
-    /// Whether applying a draft's op would overwrite a counter share that already includes at least as many increments
-    /// as the draft.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn lowers_share(&self, op: &TreeOp) -> bool {
-        let TreeOp::Write {
-            node,
-            cell: Cell::Scalar,
-            value,
-        } = op
-        else {
-            return false;
-        };
-        share_label(node).is_some_and(|label| {
-            let live = self.siblings(node.id(), &Cell::Scalar);
-            live.iter()
-                .any(|(_, live)| lowers_share(&label, live, value))
-        })
     }
 }

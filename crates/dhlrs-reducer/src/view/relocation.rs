@@ -211,7 +211,7 @@ impl BagUpdater<'_> {
 
     /// Moves children in their final order, so that each follows a sibling that is already in place.
     fn move_each(&mut self, parent: NodeId, mut ids: Vec<NodeId>) {
-        ids.sort_by_cached_key(|id| self.reducer.head.tree.position(parent, *id, None));
+        ids.sort_by_cached_key(|id| self.source.head.tree.position(parent, *id, None));
         for id in ids {
             let after = self.after(id, parent);
             let Some(node) = self.bag.node_by_id(id) else {
@@ -233,7 +233,7 @@ impl BagUpdater<'_> {
         };
         let stored = node.children().filter(|child| !child.is_overlay());
         let mut places: BTreeMap<NodeId, u32> = stored.map(|child| child.id()).zip(0..).collect();
-        let children = self.reducer.children(bag);
+        let children = self.source.children(bag);
         let mut order: Vec<u32> = children.filter_map(|id| places.remove(&id)).collect();
         let mut others: Vec<u32> = places.into_values().collect();
         others.sort_unstable();

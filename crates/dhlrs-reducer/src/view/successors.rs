@@ -11,7 +11,7 @@ use crate::view::bag_ops::BagUpdater;
 impl BagUpdater<'_> {
     /// Gives each replaced bag node the id of its successor. Returns the old id for each new one.
     pub(crate) fn adopt_successors(&mut self) -> BTreeMap<NodeId, NodeId> {
-        let (tree, changes) = (&self.reducer.head.tree, self.changes);
+        let (tree, changes) = (&self.source.head.tree, self.changes);
         let mut predecessors = BTreeMap::new();
         let gone = changes.nodes.iter().filter_map(|(id, views)| match views {
             (Some(old), None) if tree.rivals.may_exist && !old.is_displaced => Some((*id, old)),
@@ -29,7 +29,7 @@ impl BagUpdater<'_> {
             };
             let is_rival = tree.nodes.get(&new).is_some_and(Node::is_replacement)
                 || tree.rivals.lost.contains_key(&old);
-            let fits_one_write = || self.reducer.value(new).is_some() || self.rows(new).is_some();
+            let fits_one_write = || self.source.value(new).is_some() || self.rows(new).is_some();
             if is_rival && fits_one_write() && self.bag.reidentify(old, new) {
                 predecessors.insert(new, old);
                 if !self.keeps_index(new, was, now) {
@@ -56,13 +56,13 @@ impl BagUpdater<'_> {
 
     /// Whether a successor certainly has the position of its predecessor. Among equal keys, the later event comes last.
     fn keeps_index(&self, id: NodeId, was: &NodeView, now: &NodeView) -> bool {
-        let tree = &self.reducer.head.tree;
+        let tree = &self.source.head.tree;
         let previous = tree
             .position(now.parent, id, None)
             .and_then(|at| tree.before(now.parent, at).next());
         was.place.key == now.place.key
             && was.place.by < now.place.by
             && previous
-                .is_none_or(|previous| self.reducer.order_key(previous) != Some(&now.place.key))
+                .is_none_or(|previous| self.source.order_key(previous) != Some(&now.place.key))
     }
 }

@@ -29,8 +29,8 @@ pub(crate) fn are_equal(a: &mut Reducer, b: &mut Reducer, what: &str) {
     assert_eq!(a.state_hash(), b.state_hash(), "{what}: restored, the hash");
     assert_eq!(naive::shown_by(a), naive::shown_by(b), "{what}: restored");
     assert_eq!(
-        a.overruled_near(&Path::ROOT),
-        b.overruled_near(&Path::ROOT),
+        a.removed_records().overruled_near(&Path::ROOT),
+        b.removed_records().overruled_near(&Path::ROOT),
         "{what}: restored, the removed records with conflicts"
     );
     assert_eq!(a.held_until_ms(), b.held_until_ms(), "{what}: restored");
@@ -163,7 +163,7 @@ fn bytes_that_are_no_image_do_no_harm() {
                 reducer.events_of(&feed, 0).count();
             }
             let root = HomePath::root();
-            reducer.log_of(&root, None).count();
+            reducer.history().log_of(&root, None).count();
             _ = (reducer.state_hash(), reducer.checkpoint(), reducer.image());
         }
     }

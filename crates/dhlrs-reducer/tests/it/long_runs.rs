@@ -82,7 +82,10 @@ impl Pair {
     fn assert_equal(&mut self) {
         let (own, other) = (&mut self.with_runs, &mut self.without);
         assert_eq!(own.state_hash(), other.state_hash());
-        assert_eq!(own.reduced_of(&feed()), other.reduced_of(&feed()));
+        assert_eq!(
+            own.history().reduced_of(&feed()),
+            other.history().reduced_of(&feed())
+        );
         let feed = feed();
         let stored = own.events_of(&feed, 0).map(|own| (own.event, own.id));
         assert!(stored.eq(self.events.iter().map(|(event, id)| (event, *id))));

@@ -161,7 +161,7 @@ fn a_log_lists_the_events_of_a_bag_node_newest_first() {
             let label = crate::scene::label(["a", "b", "c"][random.below(3)]);
             let node = match random.one_in(4) {
                 true => HomePath::root(),
-                false => reducer.resolve(&HomePath::root(), &label).unwrap(),
+                false => reducer.view().resolve(&HomePath::root(), &label).unwrap(),
             };
             for feed in replica.chains.keys() {
                 let counting = reducer
@@ -173,7 +173,10 @@ fn a_log_lists_the_events_of_a_bag_node_newest_first() {
             all.sort_unstable_by(|a, b| b.cmp(a));
             let mut read = Vec::new();
             loop {
-                let page = reducer.log_of(&node, read.last().copied()).take(3);
+                let page = reducer
+                    .history()
+                    .log_of(&node, read.last().copied())
+                    .take(3);
                 let before = read.len();
                 read.extend(page.map(|stored| Logged::of(stored.event)));
                 if read.len() == before {

@@ -26,7 +26,7 @@ fn events(replica: &Replica) -> Vec<&Event> {
 fn whole_tree(replica: &Replica, past: &Reducer) -> Vec<Held> {
     if replica.is_rooted {
         let mut bag = Bag::new();
-        past.show(&past.whole_view(), &mut bag, 1);
+        past.show(&past.view().whole_view(), &mut bag, 1);
         return naive::held_by(&bag);
     }
     let (frontier, mut chains) = (past.frontier(), replica.chains.clone());
@@ -81,7 +81,12 @@ fn an_earlier_branch_equals_its_part_of_the_whole_tree() {
                 let latest = events.iter().map(|event| event.stamp).max().unwrap();
                 let stamp = [events[random.below(events.len())].stamp, latest][random.below(2)];
                 let Some(past) = reducer.at(stamp) else {
-                    assert!(reducer.branch_at(stamp, &[label("a")], None, 1).is_none());
+                    assert!(
+                        reducer
+                            .history()
+                            .branch_at(stamp, &[label("a")], None, 1)
+                            .is_none()
+                    );
                     continue;
                 };
                 let whole = whole_tree(replica, &past);
@@ -94,8 +99,8 @@ fn an_earlier_branch_equals_its_part_of_the_whole_tree() {
                     then.is_none_or(|then| then == *path)
                 });
                 for (path, id) in asked.into_iter().take(8) {
-                    let home = id.and_then(|id| replica.reducer.home(id));
-                    let Some(bag) = reducer.branch_at(stamp, &path, home, 1) else {
+                    let home = id.and_then(|id| replica.reducer.view().home(id));
+                    let Some(bag) = reducer.history().branch_at(stamp, &path, home, 1) else {
                         continue;
                     };
                     let rows = naive::held_by(&bag);
@@ -131,9 +136,11 @@ fn values_after(ops: Vec<TreeOp>, at: &str) -> (Option<Option<Value>>, Option<Va
     }
     let reducer = &scene.replicas[0].reducer;
     let labels = Vec::from_iter(at.split('.').map(label));
-    let branch = reducer.branch_at(reducer.greatest_stamp(), &labels, None, 1);
+    let branch = reducer
+        .history()
+        .branch_at(reducer.greatest_stamp(), &labels, None, 1);
     let mut whole = Bag::new();
-    reducer.show(&reducer.whole_view(), &mut whole, 1);
+    reducer.show(&reducer.view().whole_view(), &mut whole, 1);
     (
         branch.map(|bag| bag.get(at).cloned()),
         whole.get(at).cloned(),
@@ -184,12 +191,15 @@ fn the_history_of_a_branch_has_its_events_and_their_earlier_paths() {
             });
         for home in homes.filter(|_| random.one_in(20)) {
             for reducer in [&replica.reducer, &replica.twin] {
-                let events = Vec::from_iter(reducer.copied_log_of(home, None));
-                let expected = reducer.log_of(home, None).map(|stored| stored.event);
+                let events = Vec::from_iter(reducer.history().copied_log_of(home, None));
+                let expected = reducer
+                    .history()
+                    .log_of(home, None)
+                    .map(|stored| stored.event);
                 assert!(expected.eq(&events), "seed {seed}");
                 let reducer = reducer.snapshot_of_history();
                 let (all, around) = (PastPaths::of(&reducer), PastPaths::around(&reducer, home));
-                for event in reducer.copied_log_of_removed(home, None) {
+                for event in reducer.history().copied_log_of_removed(home, None) {
                     let Payload::Tree(op) = &event.payload else {
                         continue;
                     };
@@ -220,18 +230,23 @@ fn a_card_is_found_among_many_blocks_of_other_cards() {
     for card in 0..39 {
         let name = format!("c{card}");
         for (bag, stamp) in [("todo", stamps[card]), ("done", stamps[card + 1])] {
-            let tree = reducer.branch_at(stamp, &[label(bag), label(&name)], None, 1);
+            let tree = reducer
+                .history()
+                .branch_at(stamp, &[label(bag), label(&name)], None, 1);
             let tree = tree.unwrap();
             let shown = |field| tree.get(&format!("{bag}.{name}.{field}")).unwrap();
             assert_eq!(shown("n").as_int(), card.try_into().ok());
             assert_eq!(shown("views").as_int(), Some(2));
         }
         let home = home(&[("todo", 0), (&name, 0)]);
-        let expected = reducer.log_of(&home, None).map(|own| own.event.clone());
-        assert!(expected.eq(reducer.copied_log_of(&home, None)));
+        let expected = reducer
+            .history()
+            .log_of(&home, None)
+            .map(|own| own.event.clone());
+        assert!(expected.eq(reducer.history().copied_log_of(&home, None)));
     }
     let done = home(&[("done", 0)]);
-    let moves = reducer.copied_log_of(&done, None);
+    let moves = reducer.history().copied_log_of(&done, None);
     let moves = moves.filter(|event| matches!(event.payload, Payload::Tree(TreeOp::Move { .. })));
     assert!(moves.count() >= 40);
 }
@@ -247,7 +262,10 @@ fn a_time_inside_a_transaction_is_moved_to_its_end() {
         let events = Vec::from_iter(reducer.events_of(feed, 0).map(|stored| stored.event));
         for (at, event) in events.iter().enumerate() {
             let last = events[at + usize::from(event.following)];
-            assert_eq!(reducer.end_of_transaction(event.stamp), last.stamp);
+            assert_eq!(
+                reducer.history().end_of_transaction(event.stamp),
+                last.stamp
+            );
         }
     }
 }

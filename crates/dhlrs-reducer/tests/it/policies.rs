@@ -46,7 +46,7 @@ proptest! {
         scene.tell_all();
         let node = scene.at(0, "a").id();
         let reducer = &scene.replicas[0].reducer;
-        let found = reducer.siblings(node, &Cell::Scalar);
+        let found = reducer.view().siblings(node, &Cell::Scalar);
         let found: Vec<i64> = found.iter().map(|(_, value)| value.as_int().unwrap()).collect();
         let expected: Vec<i64> = match siblings.read(&several) {
             Reading::Absent => Vec::new(),
@@ -54,7 +54,7 @@ proptest! {
             Reading::Siblings(values) => values.into_iter().copied().collect(),
         };
         prop_assert_eq!(found, expected);
-        let shown = reducer.value(node).and_then(|value| value.as_int());
+        let shown = reducer.view().value(node).and_then(|value| value.as_int());
         let expected = match last.read(&one) {
             Reading::One(value) => Some(*value),
             _ => None,

@@ -56,7 +56,7 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
     }
     for row in &outcome.shows.rows {
         let values = |reducer: &Reducer| {
-            let mut conflicts = reducer.conflicts_of(row.id);
+            let mut conflicts = reducer.conflicts().conflicts_of(row.id);
             conflicts.retain(|conflict| conflict.kind == ConflictKind::Concurrent);
             conflicts
         };
@@ -67,14 +67,17 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
         );
     }
     let hidden_values = |reducer: &Reducer| {
-        let conflicts = reducer.overruled_near(&Path::ROOT).into_iter();
+        let conflicts = reducer
+            .removed_records()
+            .overruled_near(&Path::ROOT)
+            .into_iter();
         let replaced = conflicts.filter(|(_, conflict)| conflict.kind == ConflictKind::Replaced);
         Vec::from_iter(replaced.map(|(path, _)| path))
     };
     // Overruled edits have laws of their own.
     if [&replica.reducer, &replica.twin]
         .iter()
-        .all(|own| own.overruled_marker_ops().is_empty())
+        .all(|own| own.removed_records().overruled_marker_ops().is_empty())
     {
         assert_eq!(
             hidden_values(&replica.reducer),
@@ -92,7 +95,7 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
         "{what}: the index of conflicts"
     );
     let mut fresh = Bag::new();
-    (replica.reducer).show(&replica.reducer.whole_view(), &mut fresh, 1);
+    (replica.reducer).show(&replica.reducer.view().whole_view(), &mut fresh, 1);
     assert_eq!(naive::held_by(&fresh), shows, "{what}: a bag from scratch");
     assert_eq!(
         replica.reducer.state_hash(),

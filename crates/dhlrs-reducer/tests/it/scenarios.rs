@@ -170,7 +170,7 @@ fn a_scalar_hides_behind_children_and_shows_when_they_go() {
     let view = reducer.node(a).unwrap();
     assert!(view.is_in_conflict());
     assert_eq!(view.hidden, Some(Value::from(5)));
-    assert_eq!(reducer.value(a), None);
+    assert_eq!(reducer.view().value(a), None);
     scene.remove(0, "a.x");
     scene.comes_out_as("a=5");
 }

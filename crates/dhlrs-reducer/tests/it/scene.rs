@@ -96,6 +96,7 @@ impl Scene {
         labels.fold(HomePath::root(), |bag, text| {
             self.replicas[n]
                 .reducer
+                .view()
                 .resolve(&bag, &label(text))
                 .unwrap()
         })
@@ -186,7 +187,7 @@ pub(crate) fn shown(reducer: &Reducer) -> String {
         if let Some(value) = row.value.as_ref().or(row.hidden.as_ref()) {
             text.push_str(&format!("={value}"));
         }
-        let has_children = reducer.children(row.id).next().is_some();
+        let has_children = reducer.view().children(row.id).next().is_some();
         if has_children {
             text.push('{');
             depth += 1;

@@ -178,7 +178,7 @@ impl Sim {
         twin.reduce(events.clone(), numbered.clone(), from.now(self.now_ms));
         reducer.reduce(events, numbered, from.now(self.now_ms));
         let mut bag = Bag::new();
-        reducer.show(&reducer.whole_view(), &mut bag, 1);
+        reducer.show(&reducer.view().whole_view(), &mut bag, 1);
         let joiner = Replica {
             in_parts: (reducer.clone(), bag.clone()),
             bag,
@@ -352,7 +352,11 @@ impl Sim {
         let mut at = HomePath::root();
         for _ in 0..self.random.below(depth_max + 1) {
             let label = self.label();
-            at = self.replicas[n].reducer.resolve(&at, &label).unwrap();
+            at = self.replicas[n]
+                .reducer
+                .view()
+                .resolve(&at, &label)
+                .unwrap();
         }
         at
     }
@@ -364,7 +368,11 @@ impl Sim {
             let random = [self.random.below(3) as u8; 16];
             return bag.anonymous_child(random).unwrap();
         }
-        self.replicas[n].reducer.resolve(&bag, &label).unwrap()
+        self.replicas[n]
+            .reducer
+            .view()
+            .resolve(&bag, &label)
+            .unwrap()
     }
 
     fn order(&mut self) -> OrderKey {

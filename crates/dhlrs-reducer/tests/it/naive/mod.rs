@@ -62,7 +62,7 @@ pub(crate) fn shown_by(reducer: &Reducer) -> Shows {
     let mut rows = Vec::new();
     let children = |id, depth: usize| {
         let mut children: Vec<(NodeId, usize)> =
-            reducer.children(id).map(|id| (id, depth)).collect();
+            reducer.view().children(id).map(|id| (id, depth)).collect();
         children.reverse();
         children
     };
@@ -74,7 +74,7 @@ pub(crate) fn shown_by(reducer: &Reducer) -> Shows {
             id,
             label: view.label.to_string(),
             is_displaced: view.is_displaced,
-            value: reducer.value(id).cloned(),
+            value: reducer.view().value(id).cloned(),
             hidden: view.hidden.clone(),
             attributes: attributes_of(reducer, id),
         });
@@ -87,7 +87,7 @@ pub(crate) fn shown_by(reducer: &Reducer) -> Shows {
 }
 
 fn attributes_of(reducer: &Reducer, id: NodeId) -> BTreeMap<Name, Value> {
-    reducer.attributes(id).into_iter().collect()
+    reducer.view().attributes(id).into_iter().collect()
 }
 
 /// A bag node of a bag, or the root.
