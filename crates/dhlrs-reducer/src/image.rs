@@ -198,11 +198,8 @@ impl ReducerImage {
         });
         let [base, _] = &self.worlds;
         let kept = (!base.kept.is_blank()).then(|| Ok(Part::Kept(Box::new((*base.kept).clone()))));
-        let overruled = base
-            .kept
-            .records
-            .iter()
-            .map(|entry| Ok(Part::Overruled(Box::new((**entry).clone()))));
+        let overruled = base.kept.records.iter();
+        let overruled = overruled.map(|entry| Ok(Part::Overruled(Box::new((**entry).clone()))));
         std::iter::once(head)
             .chain(records)
             .chain(released)
@@ -464,10 +461,8 @@ impl ReducerReader {
         bounded(numbers.end)?;
         let reduced = verdicts.iter().take_while(|verdict| **verdict != WAITS);
         let are_void: Vec<bool> = reduced.map(|verdict| *verdict == VOID).collect();
-        let recents = head
-            .feeds
-            .get_mut(&feed)
-            .map(|progress| &mut progress.recent);
+        let recents = head.feeds.get_mut(&feed);
+        let recents = recents.map(|progress| &mut progress.recent);
         let is_in_place = match recents {
             Some(recents) => recents.push_packed(&packed, are_void),
             None => are_void.is_empty(),
@@ -494,10 +489,9 @@ impl ReducerReader {
         }
         let controls = <[Control; 2]>::try_from(self.controls);
         let worlds = <[World; 2]>::try_from(self.worlds);
-        let ([base_control, control], [mut base, mut head]) = controls
-            .ok()
-            .zip(worlds.ok())
-            .ok_or(CheckpointError::image("one of its two trees is missing"))?;
+        let missing = CheckpointError::image("one of its two trees is missing");
+        let pairs = controls.ok().zip(worlds.ok());
+        let ([base_control, control], [mut base, mut head]) = pairs.ok_or(missing)?;
         for world in [&mut base, &mut head] {
             world.date_removes();
             if self.has_views {

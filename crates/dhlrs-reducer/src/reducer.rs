@@ -171,54 +171,6 @@ impl Reducer {
         self.log.pack(&mut self.head, &arrived);
     }
 
-    /// Like [`Reducer::reduce`]. Each list of events may come with its batch, as in [`Reducer::take_in_run`].
-    #[doc(hidden)]
-    pub fn reduce_runs(
-        &mut self,
-        runs: Vec<(Option<PackedRun>, Vec<StoredEvent>)>,
-        records: Vec<(u64, ControlRecord)>,
-        now_ms: u64,
-    ) -> ViewChanges {
-        let mut arrived = self.store([], now_ms);
-        for (run, events) in runs {
-            arrived.extend(self.store_run(run, events, now_ms));
-        }
-        arrived.dedup();
-        self.reduce_stored(&arrived, records, now_ms)
-    }
-
-    /// Like [`reduce_runs`](Self::reduce_runs), but applies only one step. While the returned step
-    /// [has more](DeliveryStep::has_more), call this again without events.
-    #[doc(hidden)]
-    pub fn reduce_step(
-        &mut self,
-        runs: Vec<(Option<PackedRun>, Vec<StoredEvent>)>,
-        records: Vec<(u64, ControlRecord)>,
-        now_ms: u64,
-        step: DeliveryStep,
-    ) -> (ViewChanges, DeliveryStep) {
-        let resumed = self.scheduler.waiting.clone();
-        self.scheduler.step = Some(step);
-        let changes = self.reduce_runs(runs, records, now_ms);
-        let step = self.scheduler.step.take().unwrap_or_default();
-        self.log.pack(&mut self.head, &resumed);
-        (step.paused.iter()).for_each(|feed| self.scheduler.retry(*feed));
-        (changes, step)
-    }
-
-    /// Keeps a batch that was signed after its events were applied, instead of these events. Does nothing unless its last
-    /// event, with the id `last`, is the last of its feed.
-    #[doc(hidden)]
-    pub fn keep_as_run(&mut self, run: PackedRun, last: EventId) {
-        self.log.keep_as_run(&mut self.head, run, last);
-    }
-
-    /// Frees the reducer's own copy of this batch, as it has one after loading an image.
-    #[doc(hidden)]
-    pub fn share_run(&mut self, run: PackedRun) {
-        self.log.share_run(&mut self.head, run);
-    }
-
     /// Drops the stored events of a feed above `seq`, because another branch of the feed has won. Returns the changes
     /// of the view.
     pub fn retract(&mut self, feed: &FeedId, seq: u64, now_ms: u64) -> ViewChanges {
@@ -309,13 +261,6 @@ impl Reducer {
         [feed].into()
     }
 
-    /// Packs all bag nodes. They are unpacked again on demand.
-    #[doc(hidden)]
-    pub fn pack_pages(&mut self) {
-        self.head.tree.nodes.pack();
-        self.compactor.base.tree.nodes.pack();
-    }
-
     /// Packs idle bag nodes, and frees the unpacked copies of stored events. Both then use about a quarter of the memory,
     /// and are unpacked again on demand. Each call takes some milliseconds and continues where the last call stopped, so
     /// call it periodically.
@@ -332,28 +277,76 @@ impl Reducer {
         self.head.tree.nodes.has_grown()
     }
 
+    /// Returns the events that were found invalid since the last call. An event may be listed more than once.
+    #[must_use]
+    pub fn take_void(&mut self) -> Vec<(Event, EventId)> {
+        self.scheduler.take_void(&mut self.head)
+    }
+}
+
+#[doc(hidden)]
+impl Reducer {
+    /// Like [`Reducer::reduce`]. Each list of events may come with its batch, as in [`Reducer::take_in_run`].
+    pub fn reduce_runs(
+        &mut self,
+        runs: Vec<(Option<PackedRun>, Vec<StoredEvent>)>,
+        records: Vec<(u64, ControlRecord)>,
+        now_ms: u64,
+    ) -> ViewChanges {
+        let mut arrived = self.store([], now_ms);
+        for (run, events) in runs {
+            arrived.extend(self.store_run(run, events, now_ms));
+        }
+        arrived.dedup();
+        self.reduce_stored(&arrived, records, now_ms)
+    }
+
+    /// Like [`reduce_runs`](Self::reduce_runs), but applies only one step. While the returned step
+    /// [has more](DeliveryStep::has_more), call this again without events.
+    pub fn reduce_step(
+        &mut self,
+        runs: Vec<(Option<PackedRun>, Vec<StoredEvent>)>,
+        records: Vec<(u64, ControlRecord)>,
+        now_ms: u64,
+        step: DeliveryStep,
+    ) -> (ViewChanges, DeliveryStep) {
+        let resumed = self.scheduler.waiting.clone();
+        self.scheduler.step = Some(step);
+        let changes = self.reduce_runs(runs, records, now_ms);
+        let step = self.scheduler.step.take().unwrap_or_default();
+        self.log.pack(&mut self.head, &resumed);
+        (step.paused.iter()).for_each(|feed| self.scheduler.retry(*feed));
+        (changes, step)
+    }
+
+    /// Keeps a batch that was signed after its events were applied, instead of these events. Does nothing unless its last
+    /// event, with the id `last`, is the last of its feed.
+    pub fn keep_as_run(&mut self, run: PackedRun, last: EventId) {
+        self.log.keep_as_run(&mut self.head, run, last);
+    }
+
+    /// Frees the reducer's own copy of this batch, as it has one after loading an image.
+    pub fn share_run(&mut self, run: PackedRun) {
+        self.log.share_run(&mut self.head, run);
+    }
+
+    /// Packs all bag nodes. They are unpacked again on demand.
+    pub fn pack_pages(&mut self) {
+        self.head.tree.nodes.pack();
+        self.compactor.base.tree.nodes.pack();
+    }
+
     /// Estimates the memory of the merge state, without events and long values. O(1).
-    #[doc(hidden)]
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
         self.head.tree.nodes.len() as u64 * NODE_BYTES
     }
 
     /// Estimates the further memory for removing this many bag nodes at once, and for a compaction. Both unpack bag nodes.
-    #[doc(hidden)]
     #[must_use]
     pub fn reserve_bytes(&self, visible_nodes: u64) -> u64 {
-        let compacted = if self.log.is_rooted {
-            self.head.tree.nodes.len() as u64
-        } else {
-            0
-        };
+        let known = self.head.tree.nodes.len() as u64;
+        let compacted = if self.log.is_rooted { known } else { 0 };
         (visible_nodes + compacted) * UNPACKED_NODE_BYTES
-    }
-
-    /// Returns the events that were found invalid since the last call. An event may be listed more than once.
-    #[must_use]
-    pub fn take_void(&mut self) -> Vec<(Event, EventId)> {
-        self.scheduler.take_void(&mut self.head)
     }
 }

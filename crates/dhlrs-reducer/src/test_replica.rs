@@ -241,15 +241,10 @@ impl TestReplica {
     }
 
     fn write(&mut self, ops: Vec<TreeOp>) -> Edited {
-        let (last, mut id) = self
-            .reducer
-            .end_of(&self.feed)
-            .map_or((0, EventId::NONE), |end| (end.seq, end.id));
-        let past = self
-            .reducer
-            .head
-            .causality
-            .past_of(&EventDot::new(self.feed, last + 1));
+        let end = self.reducer.end_of(&self.feed);
+        let (last, mut id) = end.map_or((0, EventId::NONE), |end| (end.seq, end.id));
+        let next = EventDot::new(self.feed, last + 1);
+        let past = self.reducer.head.causality.past_of(&next);
         let mut ends = BTreeMap::from_iter(self.reducer.heads());
         ends.extend(self.reducer.ends_to_name(&ops, |dot| past.holds(dot)));
         ends.remove(&self.feed);
@@ -281,10 +276,8 @@ impl TestReplica {
 
     fn reduce(&mut self, events: Vec<(Event, EventId)>) {
         for (event, id) in &events {
-            self.events
-                .entry(event.dot.feed)
-                .or_default()
-                .push((event.clone(), *id));
+            let feed = self.events.entry(event.dot.feed).or_default();
+            feed.push((event.clone(), *id));
         }
         let changes = self
             .reducer

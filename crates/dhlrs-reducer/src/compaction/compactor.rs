@@ -184,10 +184,8 @@ fn acknowledged(
     frontier: &VersionVector<FeedId>,
 ) -> Option<Stamp> {
     let last = last?;
-    let open = control
-        .feeds
-        .iter()
-        .filter(|(_, opened)| opened.closed.is_none());
+    let open = control.feeds.iter();
+    let open = open.filter(|(_, opened)| opened.closed.is_none());
     let firsts = open.map(|(feed, _)| {
         let recent = &head.feeds.get(feed)?.recent;
         recent.first_with_control(last.number, frontier.get(feed))

@@ -38,10 +38,8 @@ impl OpenConflicts {
         let mut cells: BTreeSet<_> = world.kept.cells.keys().cloned().collect();
         let mut removals = Vec::new();
         for node in world.tree.nodes.pages.unusual() {
-            let several = node
-                .cells
-                .iter()
-                .filter(|(cell, writes)| writes.len() > 1 && is_data(cell));
+            let several = node.cells.iter();
+            let several = several.filter(|(cell, writes)| writes.len() > 1 && is_data(cell));
             cells.extend(several.map(|(cell, _)| (node.home.id(), cell.clone())));
         }
         let slots = if world.tree.removes.is_empty() {
@@ -76,11 +74,8 @@ impl OpenConflicts {
     /// Builds the table of unresolved conflicts that compaction has removed from the tree of the new snapshot `base`.
     /// `settled` contains events that causally precede everything after the snapshot.
     pub(crate) fn table_for(self, base: &World, settled: &VersionVector<FeedId>) -> KeptConflicts {
-        let undated = base
-            .tree
-            .removes
-            .iter()
-            .filter(|(dot, _)| base.recent_stamp(dot).is_none());
+        let undated = base.tree.removes.iter();
+        let undated = undated.filter(|(dot, _)| base.recent_stamp(dot).is_none());
         let mut table = KeptConflicts {
             remove_stamps: undated.map(|(dot, remove)| (*dot, remove.stamp)).collect(),
             marked: base.reduced(),

@@ -124,10 +124,8 @@ impl Tree {
     /// Returns the timestamps of the feed's events that remain in the tree, keyed by sequence number. Removes and
     /// Clears have [`Stamp::ZERO`], because a checkpoint lacks their timestamps.
     fn stamps_of(&self, feed: &FeedId) -> BTreeMap<u64, Stamp> {
-        let ranks = self
-            .nodes
-            .nodes()
-            .flat_map(|node| Vec::from_iter(node.events().map(|(_, rank)| *rank)));
+        let ranks = self.nodes.nodes();
+        let ranks = ranks.flat_map(|node| Vec::from_iter(node.events().map(|(_, rank)| *rank)));
         let events = ranks.map(|rank| (rank.dot(), rank.stamp));
         let events = events.chain(self.removes.keys().map(|dot| (*dot, Stamp::ZERO)));
         let of_feed = events.filter(|(dot, _)| dot.feed == *feed);

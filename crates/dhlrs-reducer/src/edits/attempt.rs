@@ -258,10 +258,8 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) fn is_granted_since(&self, start: &Savepoint) -> bool {
-        self.ops
-            .iter()
-            .skip(start.ops)
-            .all(|op| self.is_granted(op))
+        let mut since = self.ops.iter().skip(start.ops);
+        since.all(|op| self.is_granted(op))
     }
 
     /// Accepts the current edit.
@@ -425,12 +423,7 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) fn bytes_of(&self, begin: usize, end: usize) -> usize {
-        let upto = |count: usize| {
-            count
-                .checked_sub(1)
-                .and_then(|at| self.sums.get(at))
-                .copied()
-        };
+        let upto = |count: usize| self.sums.get(count.checked_sub(1)?).copied();
         upto(end).unwrap_or(0) - upto(begin).unwrap_or(0)
     }
 
@@ -541,10 +534,8 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) fn path(&self, id: NodeId) -> Path<'static> {
-        self.bag
-            .node_by_id(id)
-            .map(|node| node.path())
-            .unwrap_or_default()
+        let node = self.bag.node_by_id(id);
+        node.map(|node| node.path()).unwrap_or_default()
     }
 
     pub(crate) fn no_resolvers(&self, id: NodeId) -> IntentError {
@@ -674,10 +665,7 @@ impl<'a> Attempt<'a> {
 
     fn rename(&mut self, id: NodeId, label: &Label) -> Result<(), IntentError> {
         let node = self.home(id)?;
-        let shown = self
-            .bag
-            .node_by_id(id)
-            .map(|shown_node| shown_node.label().clone());
+        let shown = self.bag.node_by_id(id).map(|shown| shown.label().clone());
         if shown.as_ref() == Some(label) {
             return Ok(());
         }
@@ -697,11 +685,8 @@ impl<'a> Attempt<'a> {
     /// this attempt and is still at its creation path.
     fn parent_and_label(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let home_id = home.id();
-        let noted = self
-            .fresh
-            .relocated
-            .get(&home_id)
-            .or(self.noted.relocated.get(&home_id));
+        let fresh = self.fresh.relocated.get(&home_id);
+        let noted = fresh.or(self.noted.relocated.get(&home_id));
         noted.cloned().or_else(|| self.view.parent_and_label(home))
     }
 

@@ -2,7 +2,6 @@
 //! of them.
 
 use dhlrs_bag::{Content, Edit, NodeId, Op, Value};
-
 use dhlrs_feed::{Cell, HomePath, TreeOp};
 
 use crate::view::conflicts::differ;

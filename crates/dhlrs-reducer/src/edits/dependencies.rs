@@ -35,15 +35,10 @@ pub(crate) fn acts_on(head: &World, op: &TreeOp, found: &mut BTreeMap<FeedId, u6
         let places = bag.map_or(&[][..], |bag| node.orders_in(bag));
         places.iter().map(|given| &given.rank)
     };
+    let assertions = || node.origin.assertions().iter();
     match op {
         TreeOp::Create { .. } | TreeOp::Record { .. } => {
-            note_all(
-                &mut node
-                    .origin
-                    .assertions()
-                    .iter()
-                    .chain(places(node.home_parent())),
-            );
+            note_all(&mut assertions().chain(places(node.home_parent())));
         }
         TreeOp::Write { cell, .. } => {
             note_all(&mut node.cells.get(cell).iter().map(|(rank, _)| rank));
@@ -51,13 +46,7 @@ pub(crate) fn acts_on(head: &World, op: &TreeOp, found: &mut BTreeMap<FeedId, u6
         TreeOp::Rename { .. } => note_all(&mut node.rare().renames.iter()),
         TreeOp::Reorder { parent, .. } => note_all(&mut places(Some(parent.id()))),
         TreeOp::Move { parent, .. } => {
-            note_all(
-                &mut node
-                    .origin
-                    .assertions()
-                    .iter()
-                    .chain(places(Some(parent.id()))),
-            );
+            note_all(&mut assertions().chain(places(Some(parent.id()))));
             note_removals(head, id, &mut note);
         }
         TreeOp::Remove { .. } | TreeOp::Clear { .. } => note_living(head, id, &mut note),
@@ -84,28 +73,20 @@ fn note_removals(head: &World, id: NodeId, note: &mut impl FnMut(&EventDot)) {
 /// position.
 fn note_living(head: &World, id: NodeId, note: &mut impl FnMut(&EventDot)) {
     let (tree, causality) = (&head.tree, &head.causality);
-    let mut above = tree.way_up(id).filter_map(|id| tree.nodes.get(&id));
-    let is_moved = above.any(Node::was_moved);
-    let edges = tree
-        .way_up(id)
-        .filter_map(|id| tree.nodes.get(&id)?.rare().edge.as_ref());
+    let above = || tree.way_up(id).filter_map(|id| tree.nodes.get(&id));
+    let is_moved = above().any(Node::was_moved);
+    let edges = above().filter_map(|node| node.rare().edge.as_ref());
     edges.for_each(|edge| note(&edge.rank.dot()));
-    let mut above = tree.way_up(id).filter_map(|id| tree.nodes.get(&id));
-    let may_be_covered = above.any(Node::has_rare_events);
-    let mut open = Vec::from_iter(
-        tree.nodes
-            .get(&id)
-            .map(|node| (node, is_moved, may_be_covered)),
-    );
+    let may_be_covered = above().any(Node::has_rare_events);
+    let mut open = Vec::from_iter(head.node(id).map(|node| (node, is_moved, may_be_covered)));
     while let Some((node, is_moved, may_be_covered)) = open.pop() {
         let is_moved = is_moved || node.was_moved();
         let may_be_covered = may_be_covered || node.has_rare_events();
         let children = tree.nodes.children(node);
         open.extend(children.map(|child| (child, is_moved, may_be_covered)));
-        node.rare()
-            .edge
-            .iter()
-            .for_each(|edge| note(&edge.rank.dot()));
+        if let Some(edge) = &node.rare().edge {
+            note(&edge.rank.dot());
+        }
         if node.is_spent && !is_moved {
             continue;
         }
@@ -140,10 +121,8 @@ impl Tree {
         };
         // In `last_placed`, these Removes have the greatest possible timestamp.
         let latest = Placed::Above(Stamp::from_bits(u64::MAX - 1));
-        for node in self
-            .way_up_from(op.node())
-            .filter_map(|id| self.nodes.get(&id))
-        {
+        let above = self.way_up_from(op.node());
+        for node in above.filter_map(|id| self.nodes.get(&id)) {
             let carried = node.rare().edge.iter().flat_map(|edge| &edge.carried);
             let reaching = node.placed_by(latest).chain(carried);
             reaching.filter(takes_unseen).for_each(&mut *note);

@@ -74,10 +74,7 @@ impl Attempt<'_> {
         tied: usize,
     ) -> Result<OrderKey, IntentError> {
         let bag = self.home(parent)?;
-        let siblings: Vec<NodeId> = self
-            .children(parent)
-            .filter(|child| moving != Some(*child))
-            .collect();
+        let siblings = Vec::from_iter(self.children(parent).filter(|child| moving != Some(*child)));
         let at = after.and_then(|after| siblings.iter().position(|other| *other == after));
         let at = at.map_or(0, |at| at + 1);
         let (mut before, mut behind) = (0, tied);

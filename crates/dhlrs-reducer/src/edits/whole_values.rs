@@ -145,10 +145,8 @@ impl Attempt<'_> {
         let list = self.bag.node_by_id(id).and_then(|old| old.stored_value());
         let list = list.filter(|list| self.removes_whole && list.as_list().is_some());
         let Some(list) = list.filter(|_| {
-            branch
-                .rows()
-                .iter()
-                .all(|row| row.depth > 0 || marks::is_first_label(&row.label))
+            let mut rows = branch.rows().iter();
+            rows.all(|row| row.depth > 0 || marks::is_first_label(&row.label))
         }) else {
             return Ok(());
         };

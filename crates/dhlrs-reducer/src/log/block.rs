@@ -111,11 +111,8 @@ impl Block {
     /// A copy of the events. A packed block stays packed.
     pub(crate) fn copy_events(&self) -> Vec<StoredEvent> {
         let unpack = || self.packed.get().map(Packed::unpack);
-        self.events
-            .get()
-            .cloned()
-            .or_else(unpack)
-            .unwrap_or_default()
+        let unpacked = self.events.get().cloned();
+        unpacked.or_else(unpack).unwrap_or_default()
     }
 
     /// Returns the summary. The first call computes it from a copy of the events.

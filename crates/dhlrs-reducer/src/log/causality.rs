@@ -54,12 +54,8 @@ impl Causality {
         if at.feed == seen.feed || seen.seq == 0 {
             return;
         }
-        let steps = self
-            .feeds
-            .entry(at.feed)
-            .or_default()
-            .entry(seen.feed)
-            .or_default();
+        let others = self.feeds.entry(at.feed).or_default();
+        let steps = others.entry(seen.feed).or_default();
         match steps.last_mut() {
             Some(last) if last.seen >= seen.seq => {}
             Some(last) if last.at == at.seq => last.seen = seen.seq,

@@ -135,10 +135,8 @@ impl<'a> EventHistory<'a> {
         };
         let recent = &progress.recent;
         let mut stamps = (recent.upto(progress.seq).rev()).filter_map(|(_, recent)| recent.stamp);
-        (
-            stamps.next().unwrap_or_default(),
-            recent.void_count() as u64,
-        )
+        let last = stamps.next().unwrap_or_default();
+        (last, recent.void_count() as u64)
     }
 
     /// Returns the stored events that affected a bag node or its descendants, newest first. Descendants are determined
@@ -232,19 +230,13 @@ impl<'a> EventHistory<'a> {
                 .copies_backwards(before.map(|_| too_new), filter)
                 .map(|(event, _)| event);
             let mut events = Box::new(events.filter(move |event| counts(event) && is_older(event)));
-            feeds.extend(
-                events
-                    .next()
-                    .map(|event| (Logged::of(&event), (event, events))),
-            );
+            let next = events.next();
+            feeds.extend(next.map(|event| (Logged::of(&event), (event, events))));
         }
         std::iter::from_fn(move || {
             let (_, (newest, mut events)) = feeds.pop_last()?;
-            feeds.extend(
-                events
-                    .next()
-                    .map(|event| (Logged::of(&event), (event, events))),
-            );
+            let next = events.next();
+            feeds.extend(next.map(|event| (Logged::of(&event), (event, events))));
             Some(newest)
         })
     }
@@ -291,12 +283,8 @@ impl<'a> EventHistory<'a> {
     #[must_use]
     pub fn end_of_transaction(self, stamp: Stamp) -> Stamp {
         let mut end = stamp;
-        for (_, branch) in self
-            .log
-            .tail
-            .iter()
-            .filter(|(feed, _)| self.head.seq(feed) > 0)
-        {
+        let branches = self.log.tail.iter();
+        for (_, branch) in branches.filter(|(feed, _)| self.head.seq(feed) > 0) {
             let mut last = 0;
             for (event, _) in branch.copies_around(stamp) {
                 if event.first_stamp() <= stamp {
@@ -370,19 +358,13 @@ fn is_same_path(tree: &Tree, mut one: &HomePath, mut other: &HomePath) -> bool {
         })
     };
     while one != other {
-        let (
-            Some((bag, HomeStep::Labelled { label, .. })),
-            Some((
-                other_bag,
-                HomeStep::Labelled {
-                    label: other_label, ..
-                },
-            )),
-        ) = (one.home(), other.home())
-        else {
+        let Some((bag, HomeStep::Labelled { label, .. })) = one.home() else {
             return false;
         };
-        if label != other_label || has_left(one) || has_left(other) {
+        let Some((other_bag, HomeStep::Labelled { label: rival, .. })) = other.home() else {
+            return false;
+        };
+        if label != rival || has_left(one) || has_left(other) {
             return false;
         }
         (one, other) = (bag, other_bag);

@@ -89,10 +89,8 @@ pub(crate) fn part_changed_since(
 /// as conflicts only as long as the winning write remains.
 fn kept_losers(head: &World, node: &Node, cell: &Cell) -> impl Iterator<Item = Rank> {
     let losers = head.kept.cells.get(&(node.home.id(), cell.clone()));
-    losers
-        .into_iter()
-        .flat_map(|losers| &losers.writes)
-        .map(|(rank, _)| *rank)
+    let writes = losers.into_iter().flat_map(|losers| &losers.writes);
+    writes.map(|(rank, _)| *rank)
 }
 
 /// A counter starts from the plain value or the start share, whichever is later. Given a Write to one of the two,
@@ -121,10 +119,8 @@ fn changed_below(head: &World, id: NodeId, is_known: &impl Fn(&Logged) -> bool) 
     let tree = &head.tree;
     let mut open = vec![id];
     while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
-        let losers = node
-            .cells
-            .iter()
-            .flat_map(|(cell, _)| kept_losers(head, node, cell));
+        let losers = node.cells.iter();
+        let losers = losers.flat_map(|(cell, _)| kept_losers(head, node, cell));
         let about = node.events().map(|(_, rank)| *rank).chain(losers);
         let mut about = about.chain(tree.changes(node)).map(Logged::from);
         if let Some(event) = about.find(|event| !is_known(event)) {

@@ -51,10 +51,8 @@ impl EventHistory<'_> {
             return into_branch(head, derived, &way, revision);
         }
         // The shares of an ancestor may make it a list of scalars.
-        if labels
-            .iter()
-            .any(|own| marks::is_number(own) || marks::is_first_label(own))
-        {
+        let may_be_item = |own: &Label| marks::is_number(own) || marks::is_first_label(own);
+        if labels.iter().any(may_be_item) {
             return None;
         }
         let is_alive = |id: &NodeId| tree.nodes.get(id).is_some_and(Node::is_alive);

@@ -101,10 +101,8 @@ impl Recents {
 
     /// The number of invalid events, without unpacking a page.
     pub(crate) fn void_count(&self) -> usize {
-        let all = self
-            .pages
-            .iter()
-            .flat_map(|page| (page.first..).zip(page.are_void()));
+        let all = self.pages.iter();
+        let all = all.flat_map(|page| (page.first..).zip(page.are_void()));
         all.filter(|(number, is_void)| *is_void && *number >= self.first)
             .count()
     }
@@ -132,10 +130,8 @@ impl Recents {
         &self,
         is_wanted: impl Fn(u64) -> bool + Copy,
     ) -> impl Iterator<Item = (u64, Recent)> {
-        let pages = self
-            .pages
-            .iter()
-            .filter(move |page| (page.first..).take(page.len()).any(is_wanted));
+        let pages = self.pages.iter();
+        let pages = pages.filter(move |page| (page.first..).take(page.len()).any(is_wanted));
         let all = pages.flat_map(|page| (page.first..).zip(page.copy()));
         all.filter(move |(number, _)| *number >= self.first && is_wanted(*number))
     }

@@ -130,10 +130,8 @@ impl Scheduler {
                 self.held.insert((until_ms, *feed));
             }
             let payload = || Some(&log.tail.get(feed)?.get(last)?.0.payload);
-            !is_held
-                && step
-                    .as_mut()
-                    .is_none_or(|step| step.admits(*feed, payload(), stamp))
+            let step = step.as_mut();
+            !is_held && step.is_none_or(|step| step.admits(*feed, payload(), stamp))
         };
         let mut from = std::mem::take(&mut self.waiting);
         let delivery = log.delivery(true);

@@ -15,10 +15,8 @@ pub(crate) fn unshared_records(
     is_shared: impl Fn(&EventDot) -> bool,
 ) -> Vec<MissingWrite> {
     let mut writes = Vec::new();
-    for entry in head
-        .open_records()
-        .filter_map(|open| open.entry(head, policies))
-    {
+    let records = head.open_records();
+    for entry in records.filter_map(|open| open.entry(head, policies)) {
         let mut ranks = entry.values.iter().map(|(rank, _)| *rank);
         if let Some(edit) = ranks.rfind(|rank| {
             entry.editors.contains_key(&rank.dot().feed.author) && !is_shared(&rank.dot())

@@ -52,10 +52,8 @@ impl RemovedRecord {
             let mut way = vec![path.clone()];
             for row in branch.rows() {
                 way.truncate(usize::from(row.depth) + 1);
-                let own = way
-                    .last()
-                    .and_then(|bag| bag.child(&row.label).ok())
-                    .unwrap_or_else(|| path.clone());
+                let own = way.last().and_then(|bag| bag.child(&row.label).ok());
+                let own = own.unwrap_or_else(|| path.clone());
                 files.push((own.clone(), row.attributes.clone()));
                 way.push(own);
             }

@@ -44,25 +44,16 @@ impl<'a> RemovedRecords<'a> {
             removed.filter_map(|(path, open)| Some((path, open.entry(head, &merged.policies)?)));
         for (path, entry) in replaced.chain(removed) {
             if path.starts_with(top) {
-                let values = entry
-                    .values
-                    .iter()
-                    .map(|(rank, value)| sibling(rank, value));
+                let values = entry.values.iter();
+                let values = values.map(|(rank, value)| sibling(rank, value));
                 let kind = kind_at(&head.tree, &path);
-                conflicts.push((
-                    path,
-                    NodeConflict {
-                        record: Some(entry.record.clone()),
-                        ..NodeConflict::new(kind, values.collect())
-                    },
-                ));
+                let mut conflict = NodeConflict::new(kind, values.collect());
+                conflict.record = Some(entry.record.clone());
+                conflicts.push((path, conflict));
                 continue;
             }
-            let files = entry
-                .record
-                .files(&path)
-                .into_iter()
-                .filter(|(path, _)| path.starts_with(top));
+            let files = entry.record.files(&path).into_iter();
+            let files = files.filter(|(path, _)| path.starts_with(top));
             conflicts.extend(files.map(|(path, file)| (path, removed_file(&entry, file))));
         }
         conflicts
@@ -164,11 +155,8 @@ impl World {
             editors: Marker::Settled.unmarked(&self.tree, &entry.home, &entry.editors),
             kept: Some(entry),
         });
-        let derived = self
-            .tree
-            .overruled
-            .iter()
-            .filter(|(id, editors)| !table.has(id, editors));
+        let derived = self.tree.overruled.iter();
+        let derived = derived.filter(|(id, editors)| !table.has(id, editors));
         let derived = derived.filter_map(|(id, editors)| {
             Some(OpenRecord {
                 home: &self.tree.nodes.get(id)?.home,
@@ -183,11 +171,8 @@ impl World {
 impl OpenRecord<'_> {
     pub(super) fn entry(&self, world: &World, policies: &Policies) -> Option<Arc<Overruled>> {
         self.kept.cloned().or_else(|| {
-            let removal = Removal::of(
-                &world.tree,
-                &world.causality,
-                world.tree.nodes.find(self.home)?,
-            );
+            let record = world.tree.nodes.find(self.home)?;
+            let removal = Removal::of(&world.tree, &world.causality, record);
             Rebuilder::new(&removal, policies, removal.edits())
                 .build(self.editors.clone())
                 .map(Arc::new)
@@ -208,9 +193,7 @@ impl OpenRecord<'_> {
             let node = tree.nodes.get(&id)?;
             Some(label_in_bag(id, node.label()?, node.shows.is_displaced))
         }));
-        labels
-            .iter()
-            .rev()
-            .fold(Path::ROOT, |bag, label| bag.child(label).unwrap_or(bag))
+        let downwards = labels.iter().rev();
+        downwards.fold(Path::ROOT, |bag, label| bag.child(label).unwrap_or(bag))
     }
 }

@@ -63,11 +63,8 @@ impl<'a> Rebuilder<'a> {
         let mut values = self.losers;
         values.extend(self.removal.rank().map(|rank| (rank, Value::Null)));
         for author in editors.keys() {
-            let mut edits = self
-                .edits
-                .iter()
-                .rev()
-                .filter(|rank| rank.dot().feed.author == *author);
+            let edits = self.edits.iter().rev();
+            let mut edits = edits.filter(|rank| rank.dot().feed.author == *author);
             let value = edits.clone().find_map(|rank| self.shown.get(rank));
             let is_listed = edits.clone().any(|rank| values.contains_key(rank));
             if let Some(latest) = edits.next().filter(|_| value.is_some() || !is_listed) {
@@ -80,10 +77,8 @@ impl<'a> Rebuilder<'a> {
         let mut values = Vec::from_iter(values);
         values.extend(fields.map(|((rank, _), value)| (rank, value)));
         values.sort_by_key(|(rank, _)| *rank);
-        let mut around = tree
-            .way_up(record.home.id())
-            .skip(1)
-            .filter_map(|id| tree.nodes.get(&id));
+        let ancestors = tree.way_up(record.home.id()).skip(1);
+        let mut around = ancestors.filter_map(|id| tree.nodes.get(&id));
         Some(Overruled {
             home: record.home.clone(),
             editors,
@@ -204,11 +199,8 @@ impl<'a> Rebuilder<'a> {
                 .extend(hidden.filter_map(|(rank, _)| self.shown.remove_entry(rank)));
         }
         let removes = self.removal.other_removes(node);
-        let is_created = node
-            .origin
-            .assertions()
-            .iter()
-            .any(|rank| !removes.kills(&rank.dot()));
+        let mut assertions = node.origin.assertions().iter();
+        let is_created = assertions.any(|rank| !removes.kills(&rank.dot()));
         (is_created || has_children || row.value.is_some() || !row.attributes.is_empty())
             .then_some(row)
     }
@@ -268,11 +260,8 @@ impl<'a> Rebuilder<'a> {
     /// An overruled edit wins over a write that the remover had seen, and has given up.
     fn winner(&mut self, node: &Node, cell: &Cell) -> Option<(Rank, Value)> {
         let removes = self.removal.other_removes(node);
-        let live = node
-            .cells
-            .get(cell)
-            .iter()
-            .filter(|(rank, _)| !removes.kills_in(cell, &rank.dot()));
+        let live = node.cells.get(cell).iter();
+        let live = live.filter(|(rank, _)| !removes.kills_in(cell, &rank.dot()));
         let is_edit = |(rank, value): &&(Rank, Value)| {
             let is_conversion = is_original(&node.home, cell, value) && node.is_created_with(rank);
             self.edits.contains(rank) && !is_conversion

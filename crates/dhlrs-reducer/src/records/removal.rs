@@ -22,26 +22,19 @@ pub(crate) struct Removal<'a> {
 
 impl<'a> Removal<'a> {
     pub(crate) fn of(tree: &'a Tree, causality: &'a Causality, record: &'a Node) -> Self {
+        let placed = record.rare().placed.iter().copied();
         Self {
             tree,
             causality,
             record,
-            removes: record
-                .rare()
-                .placed
-                .iter()
-                .copied()
-                .filter(|dot| tree.is_whole(dot))
-                .collect(),
+            removes: placed.filter(|dot| tree.is_whole(dot)).collect(),
         }
     }
 
     /// Returns the latest Remove whose timestamp is known.
     pub(super) fn rank(&self) -> Option<Rank> {
-        let ranks = self
-            .removes
-            .iter()
-            .filter_map(|dot| Some(Rank::new(self.tree.removes.get(dot)?.stamp, *dot)));
+        let rank = |dot: &EventDot| Some(Rank::new(self.tree.removes.get(dot)?.stamp, *dot));
+        let ranks = self.removes.iter().filter_map(rank);
         ranks.filter(|rank| rank.stamp != last_stamp()).max()
     }
 
@@ -185,10 +178,8 @@ impl Tree {
 
     /// Computes all of [`Tree::overruled`] again.
     pub(crate) fn find_all_overruled(&mut self, causality: &Causality) {
-        let whole = self
-            .removes
-            .values()
-            .filter(|remove| remove.unseen == OnConcurrentWrite::Remove);
+        let whole = self.removes.values();
+        let whole = whole.filter(|remove| remove.unseen == OnConcurrentWrite::Remove);
         let ids = Vec::from_iter(whole.map(|remove| remove.node));
         self.overruled.clear();
         self.note_overruled(causality, &ids);
@@ -205,10 +196,8 @@ impl Tree {
     }
 
     fn has_whole_remove(&self, node: &Node) -> bool {
-        node.rare()
-            .last_placed
-            .iter()
-            .any(|(_, dot)| self.is_whole(dot))
+        let mut placed = node.rare().last_placed.iter();
+        placed.any(|(_, dot)| self.is_whole(dot))
     }
 
     fn is_whole(&self, dot: &EventDot) -> bool {

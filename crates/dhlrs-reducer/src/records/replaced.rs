@@ -26,10 +26,8 @@ pub(super) fn replaced_at(
     let mut entries =
         Vec::from_iter(hidden.filter_map(|(path, node)| Some((path, entry_of(view, node)?))));
     entries.sort_by_cached_key(|(path, entry)| {
-        (
-            path.to_string(),
-            entry.values.first().map(|(rank, _)| *rank),
-        )
+        let oldest = entry.values.first().map(|(rank, _)| *rank);
+        (path.to_string(), oldest)
     });
     entries
 }
@@ -42,12 +40,8 @@ pub(super) fn dismissing_ops(tree: &Tree, top: &Path<'_>, is_all: bool) -> Vec<T
     let mut ops = Vec::new();
     for (_, node) in chosen {
         if node.shows.is_shown {
-            ops.extend(
-                tree.nodes
-                    .children(node)
-                    .filter(|item| item.is_alive())
-                    .map(removal_of),
-            );
+            let items = tree.nodes.children(node).filter(|item| item.is_alive());
+            ops.extend(items.map(removal_of));
         } else {
             ops.push(removal_of(node));
         }
@@ -67,10 +61,8 @@ pub(super) fn kind_at(tree: &Tree, path: &Path<'_>) -> ConflictKind {
                 .slot()
                 .is_some_and(|slot| !tree.rivals.losers_at(&slot).is_empty())
     };
-    if found
-        .and_then(|id| tree.nodes.get(&id))
-        .is_some_and(has_won)
-    {
+    let found = found.and_then(|id| tree.nodes.get(&id));
+    if found.is_some_and(has_won) {
         ConflictKind::Replaced
     } else {
         ConflictKind::Removed
@@ -102,11 +94,8 @@ fn entry_of(view: TreeView<'_>, hidden: &Node) -> Option<Overruled> {
         (lost_at.or_else(|| latest_below(view, hidden)), lost),
         (tree.bid(causality, winner), shown),
     ];
-    entry.values = Vec::from_iter(
-        values
-            .into_iter()
-            .filter_map(|(rank, value)| Some((rank?, value))),
-    );
+    let ranked = |(rank, value): (Option<Rank>, Value)| Some((rank?, value));
+    entry.values = values.into_iter().filter_map(ranked).collect();
     entry.values.sort_by_key(|(rank, _)| *rank);
     Some(entry)
 }
@@ -115,10 +104,8 @@ fn entry_of(view: TreeView<'_>, hidden: &Node) -> Option<Overruled> {
 fn latest_below(view: TreeView<'_>, top: &Node) -> Option<Rank> {
     let (tree, causality) = (&view.head.tree, &view.head.causality);
     let removal = Removal::of(tree, causality, top);
-    let bids = removal
-        .nodes()
-        .skip(1)
-        .filter_map(|node| tree.bid(causality, node));
+    let bids = removal.nodes().skip(1);
+    let bids = bids.filter_map(|node| tree.bid(causality, node));
     bids.max()
         .or_else(|| top.events().map(|(_, rank)| *rank).max())
 }
@@ -126,17 +113,10 @@ fn latest_below(view: TreeView<'_>, top: &Node) -> Option<Rank> {
 impl Tree {
     /// Returns the losers of visible labels, and the visible lists that hide their children.
     fn hidden_values(&self) -> impl Iterator<Item = (Path<'static>, &Node)> {
-        let losers = self
-            .rivals
-            .lost
-            .iter()
-            .filter_map(|(id, (bag, label))| Some((self.keeper(*bag, label)?, *id)));
-        let lists = self
-            .rivals
-            .shadowing
-            .iter()
-            .filter(|id| self.shows(**id))
-            .map(|id| (*id, *id));
+        let losers = self.rivals.lost.iter();
+        let losers = losers.filter_map(|(id, (bag, label))| Some((self.keeper(*bag, label)?, *id)));
+        let lists = self.rivals.shadowing.iter().filter(|id| self.shows(**id));
+        let lists = lists.map(|id| (*id, *id));
         losers
             .chain(lists)
             .filter_map(|(shown, id)| Some((self.path_of(shown)?, self.nodes.get(&id)?)))

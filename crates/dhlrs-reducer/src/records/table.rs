@@ -46,12 +46,7 @@ impl RecordTable {
             }
         }
         for (id, mut editors) in marked {
-            let Some(record) = old
-                .tree
-                .nodes
-                .get(&id)
-                .filter(|_| !self.entries.contains_key(&id))
-            else {
+            let Some(record) = old.node(id).filter(|_| !self.entries.contains_key(&id)) else {
                 continue;
             };
             let removal = Removal::of(&old.tree, &old.causality, record);

@@ -307,10 +307,8 @@ impl Reducer {
         let mut found = BTreeMap::new();
         ops.into_iter().for_each(|op| self.acts_on(op, &mut found));
         found.retain(|feed, seq| !is_named(&Dot::new(*feed, *seq)));
-        found
-            .into_keys()
-            .filter_map(|feed| Some((feed, self.end_of(&feed)?)))
-            .collect()
+        let with_end = |feed| Some((feed, self.end_of(&feed)?));
+        found.into_keys().filter_map(with_end).collect()
     }
 
     /// Whether all of these events are applied.

@@ -154,10 +154,8 @@ impl Tree {
             self.moves.latest = self.moves.latest.max(Some(rank));
         }
         for (id, before) in std::mem::take(&mut self.moves.before) {
-            let now = self
-                .nodes
-                .get(&id)
-                .and_then(|node| node.rare().edge.as_ref());
+            let now = self.nodes.get(&id);
+            let now = now.and_then(|node| node.rare().edge.as_ref());
             match now != before.as_ref() {
                 true if keeps_removes => self.touched.push(id),
                 true => _ = self.unsettled.insert(id),
@@ -239,10 +237,8 @@ impl Tree {
         let (from, is_alive) = (node.parent(), node.is_alive());
         let replaced = std::mem::replace(&mut node.rare_mut().edge, edge);
         let to = node.parent();
-        self.moves
-            .before
-            .entry(id)
-            .or_insert_with(|| replaced.clone());
+        let before = self.moves.before.entry(id);
+        before.or_insert_with(|| replaced.clone());
         if from != to {
             // The bag node may take an overruled edit out of a removed record.
             self.touched

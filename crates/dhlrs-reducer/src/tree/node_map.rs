@@ -127,15 +127,10 @@ impl NodeMap {
     /// Like `get`, but a packed page stays packed.
     pub(crate) fn peek(&self, id: &NodeId) -> Option<Cow<'_, Node>> {
         let sought = Hashed::new(id, 0);
-        let old = self
-            .old
-            .iter_hash(sought.hash())
-            .filter(|hashed| hashed.part == sought.part);
-        let slots = self
-            .young
-            .get(id)
-            .into_iter()
-            .chain(old.map(|hashed| hashed.slot));
+        let old = self.old.iter_hash(sought.hash());
+        let old = old.filter(|hashed| hashed.part == sought.part);
+        let slots = self.young.get(id).into_iter();
+        let slots = slots.chain(old.map(|hashed| hashed.slot));
         slots
             .filter_map(|slot| self.pages.peek(slot))
             .find(|node| node.home.id() == *id)
@@ -361,12 +356,8 @@ impl NodeMap {
     pub(crate) fn index_all(&mut self) -> Option<()> {
         debug_assert!(self.old.is_empty());
         let mut all = std::mem::take(&mut self.unindexed);
-        all.extend(
-            self.young
-                .entries()
-                .iter()
-                .map(|(id, slot)| Hashed::new(id, *slot)),
-        );
+        let young = self.young.entries().iter();
+        all.extend(young.map(|(id, slot)| Hashed::new(id, *slot)));
         let id = |slot: u32| self.id_at(slot);
         let mut old = HashTable::with_capacity(all.len());
         for new in all {
@@ -501,10 +492,8 @@ impl Serialize for NodeMap {
         sorted.sort_unstable();
         let mut map = serializer.serialize_map(Some(sorted.len()))?;
         for (id, slot) in sorted {
-            let node = self
-                .pages
-                .peek(slot)
-                .ok_or_else(|| Error::custom("a bag node is missing"))?;
+            let node = self.pages.peek(slot);
+            let node = node.ok_or_else(|| Error::custom("a bag node is missing"))?;
             map.serialize_entry(&id, &node)?;
         }
         map.end()

@@ -276,10 +276,8 @@ impl Packer {
     }
 
     fn home(&mut self, home: &HomePath) -> usize {
-        let known = self
-            .shared
-            .iter()
-            .rposition(|shared| matches!(shared, Shared::Home(known) if known == home));
+        let mut shared = self.shared.iter();
+        let known = shared.rposition(|own| matches!(own, Shared::Home(known) if known == home));
         known.unwrap_or_else(|| self.push(Shared::Home(home.clone())))
     }
 

@@ -268,12 +268,8 @@ impl Tree {
                 .filter_map(Node::slot),
         );
         for bag in &unlisted {
-            let labels = self
-                .rivals
-                .losers
-                .get(bag)
-                .into_iter()
-                .flat_map(BTreeMap::keys);
+            let labels = self.rivals.losers.get(bag).into_iter();
+            let labels = labels.flat_map(BTreeMap::keys);
             slots.extend(labels.map(|label| (*bag, label.clone())));
         }
         let mut contests = BTreeMap::from_iter(slots.into_iter().map(|slot| {
@@ -308,10 +304,8 @@ impl Tree {
     fn known_claimants(&self, slot: &Slot) -> BTreeSet<NodeId> {
         let inside = self.nodes.get(&slot.0).and_then(Node::inside);
         let claims = inside.and_then(|inside| inside.labels.get(&slot.1));
-        let shown = claims
-            .into_iter()
-            .flat_map(Claims::ids)
-            .chain(self.keeper(slot.0, &slot.1));
+        let shown = claims.into_iter().flat_map(Claims::ids);
+        let shown = shown.chain(self.keeper(slot.0, &slot.1));
         shown
             .chain(self.rivals.losers_at(slot).iter().copied())
             .collect()

@@ -143,10 +143,8 @@ impl Tree {
         holder: &'a Node,
         feed: &FeedId,
     ) -> Option<&'a ShareLabel> {
-        let tallies = holder
-            .shares()?
-            .iter()
-            .filter(|(_, label)| label.policy().is_none() && !label.is_start());
+        let tallies = holder.shares()?.iter();
+        let tallies = tallies.filter(|(_, label)| label.policy().is_none() && !label.is_start());
         let closed = Cell::Attribute(Name::new(Attempt::CLOSED).ok()?);
         let written = tallies.filter_map(|(id, label)| {
             let cells = &self.nodes.get(id)?.cells;

@@ -197,10 +197,8 @@ impl World {
         let prefix = capability.map_or(&[][..], |capability| &capability.prefix);
         self.heads.insert(feed);
         let progress = self.feeds.entry(feed).or_default();
-        let mut is_void = group
-            .iter()
-            .zip((0..group.len()).rev())
-            .any(|((event, _), following)| usize::from(event.following) != following);
+        let mut counted = group.iter().zip((0..group.len()).rev());
+        let mut is_void = counted.any(|((event, _), left)| usize::from(event.following) != left);
         let mut past = progress.past;
         for (event, _) in group {
             if is_rooted {

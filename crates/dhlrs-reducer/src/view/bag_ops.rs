@@ -164,13 +164,7 @@ impl<'a> BagUpdater<'a> {
 
     fn run(&mut self) {
         let shows = |id: &NodeId| *id == NodeId::ROOT || self.view(*id).is_some();
-        let named: BTreeSet<NodeId> = self
-            .changes
-            .replaced
-            .iter()
-            .copied()
-            .filter(shows)
-            .collect();
+        let named = BTreeSet::from_iter(self.changes.replaced.iter().copied().filter(shows));
         let mut replaced = self.replaced();
         let predecessors = self.adopt_successors();
         replaced.extend(named.iter().chain(predecessors.keys()));
@@ -329,11 +323,8 @@ impl<'a> BagUpdater<'a> {
         let tree = &self.source.head.tree;
         let mut open = SmallVec::<(u16, u32), FEW>::new();
         if let Some(inside) = tree.nodes.get(&bag).and_then(|bag| bag.inside()) {
-            inside
-                .order
-                .iter()
-                .rev()
-                .for_each(|slot| open.push((0, slot)));
+            let slots = inside.order.iter().rev();
+            slots.for_each(|slot| open.push((0, slot)));
         }
         let mut ids = Vec::with_capacity(open.len());
         let mut rows = Vec::with_capacity(open.len());
@@ -378,11 +369,8 @@ impl<'a> BagUpdater<'a> {
         let is_top = |id: &NodeId| {
             !self.covered.contains(id) && self.is_new(*id) && self.new_parent(*id).is_none()
         };
-        let shown = self
-            .changes
-            .nodes
-            .iter()
-            .filter(|(_, (_, now))| now.is_some());
+        let shown = self.changes.nodes.iter();
+        let shown = shown.filter(|(_, (_, now))| now.is_some());
         let new = shown.map(|(id, _)| *id).filter(is_top);
         let mut others: Vec<NodeId> = stayed.chain(new).collect();
         others.extend(&self.changes.written);
@@ -550,11 +538,8 @@ impl<'a> BagUpdater<'a> {
 
     fn report_merged_conflicts(&mut self) {
         for id in &self.changes.merged_conflicts {
-            let hidden = self
-                .source
-                .merged
-                .get(*id)
-                .filter(|merged| merged.is_hidden);
+            let hidden = self.source.merged.get(*id);
+            let hidden = hidden.filter(|merged| merged.is_hidden);
             self.report_conflict(*id, hidden.map(|merged| &merged.shown.value));
         }
     }

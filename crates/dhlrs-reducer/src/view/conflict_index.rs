@@ -68,12 +68,8 @@ impl ConflictIndex {
         let ids = if let Some(mut stale) = self.stale.take().filter(|_| !self.is_lent) {
             // A removed bag and a list have conflicts that depend on their content.
             let shown = Vec::from_iter(stale.iter().filter_map(|id| tree.node_by_id(*id)));
-            stale.extend(
-                shown
-                    .iter()
-                    .flat_map(BagNode::ancestors)
-                    .map(|bag| bag.id()),
-            );
+            let ancestors = shown.iter().flat_map(BagNode::ancestors);
+            stale.extend(ancestors.map(|bag| bag.id()));
             Vec::from_iter(stale)
         } else {
             *self = Self::default();

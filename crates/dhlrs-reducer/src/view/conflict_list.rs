@@ -77,10 +77,8 @@ pub(super) fn duplicates(head: &World, list: BagNode<'_>) -> Vec<(Path<'static>,
         if let Some(first) = earlier.first() {
             let mut values = vec![first.clone(), own.clone()];
             values.sort_by_key(|value| value.stamp);
-            conflicts.push((
-                item.path(),
-                NodeConflict::new(ConflictKind::Duplicate, values),
-            ));
+            let conflict = NodeConflict::new(ConflictKind::Duplicate, values);
+            conflicts.push((item.path(), conflict));
         }
         earlier.push(own);
     }

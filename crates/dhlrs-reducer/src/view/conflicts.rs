@@ -4,7 +4,6 @@ use dhlrs_bag::{Attributes, Name, NodeId, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::Cell;
 use dhlrs_identity::PublicKey;
-
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
@@ -255,36 +254,25 @@ impl ConflictReader<'_> {
         let keeper = tree.keeper(bag, &label).and_then(|id| tree.nodes.get(&id));
         let claims = keeper.into_iter().chain([node]).filter_map(|claimant| {
             let covering = Covering::of(tree, causality, claimant.home.id());
-            let claims = claimant
-                .origin
-                .assertions()
-                .iter()
-                .chain(&claimant.rare().renames);
+            let claims = claimant.origin.assertions().iter();
+            let claims = claims.chain(&claimant.rare().renames);
             claims.max_by_key(|rank| (!covering.kills(&rank.dot()), **rank))
         });
         let mut claims: Vec<_> = claims.collect();
         claims.sort_unstable();
         let label = Value::from(label.as_str());
-        claims
-            .into_iter()
-            .map(|rank| sibling(rank, &label))
-            .collect()
+        Vec::from_iter(claims.into_iter().map(|rank| sibling(rank, &label)))
     }
 
     pub(crate) fn files_version(self) -> u64 {
         let tree = &self.view.head.tree;
-        let edits = tree
-            .overruled
-            .values()
-            .flat_map(|editors| editors.values())
-            .map(|stamp| stamp.to_bits());
+        let edits = tree.overruled.values().flat_map(|editors| editors.values());
+        let edits = edits.map(|stamp| stamp.to_bits());
         let kept = self.view.head.kept.records.iter().count() as u64;
         let hidden = tree.rivals.lost.keys().chain(&tree.rivals.shadowing);
         let hidden = hidden.map(|id| u128::from_le_bytes(*id.as_bytes()) as u64);
-        edits
-            .chain(hidden)
-            .chain([kept])
-            .fold(tree.contested.files, u64::wrapping_add)
+        let terms = edits.chain(hidden).chain([kept]);
+        terms.fold(tree.contested.files, u64::wrapping_add)
     }
 }
 
@@ -314,10 +302,7 @@ impl World {
 
     pub(crate) fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
         let writes = self.concurrent_writes(node.home.id(), cell);
-        writes
-            .iter()
-            .map(|(rank, value)| sibling(rank, value))
-            .collect()
+        Vec::from_iter(writes.iter().map(|(rank, value)| sibling(rank, value)))
     }
 
     /// Returns the live writes of a cell, or nothing if their values are all equal.
@@ -330,11 +315,8 @@ impl World {
     }
 
     pub(crate) fn has_several_writes(&self, node: &Node, cell: &Cell) -> bool {
-        node.cells.get(cell).len() > 1
-            || self
-                .kept
-                .cells
-                .contains_key(&(node.home.id(), cell.clone()))
+        let kept = &self.kept.cells;
+        node.cells.get(cell).len() > 1 || kept.contains_key(&(node.home.id(), cell.clone()))
     }
 
     /// Returns the latest Remove or Clear that deleted a bag node. Returns `None` if a Create or Move of the node is
@@ -346,11 +328,8 @@ impl World {
         // Consider only the winning Move. A losing Move keeps the bag node alive, but preserves none of the node's
         // content.
         let last_move = node.rare().edge.as_ref().map(|edge| &edge.rank);
-        let creates = node
-            .origin
-            .assertions()
-            .iter()
-            .filter(|_| last_move.is_none());
+        let creates = node.origin.assertions().iter();
+        let creates = creates.filter(|_| last_move.is_none());
         for assertion in creates.chain(last_move) {
             let dot = assertion.dot();
             let killers = covering.killers(None, &dot).map(|killer| {
@@ -371,22 +350,15 @@ impl World {
             return None;
         }
         let id = bag.home.id();
-        let (null, _) = self
-            .concurrent_writes(id, &Cell::Scalar)
-            .pop()
-            .filter(|(_, value)| value.is_null())?;
-        let nodes = self
-            .tree
-            .children(id)
-            .chain([id])
-            .filter_map(|id| self.tree.nodes.get(&id));
+        let winner = self.concurrent_writes(id, &Cell::Scalar).pop();
+        let (null, _) = winner.filter(|(_, value)| value.is_null())?;
+        let nodes = self.tree.children(id).chain([id]);
+        let nodes = nodes.filter_map(|id| self.tree.nodes.get(&id));
         let is_refilled = nodes
             .flat_map(|node| node.origin.assertions())
             .any(|rank| *rank > null);
-        let has_remnant = self
-            .tree
-            .children(id)
-            .any(|field| !self.tree.is_asserted(&self.causality, field));
+        let mut fields = self.tree.children(id);
+        let has_remnant = fields.any(|field| !self.tree.is_asserted(&self.causality, field));
         (has_remnant && !is_refilled).then_some(null)
     }
 

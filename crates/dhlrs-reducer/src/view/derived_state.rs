@@ -5,13 +5,12 @@ use std::sync::{Arc, OnceLock};
 use dhlrs_bag::NodeId;
 use dhlrs_feed::IdMap;
 use dhlrs_policy::Policies;
-use smallvec::SmallVec;
 
 use crate::fault::Fault;
 use crate::tree::state_hash::{StateHash, Sum};
 use crate::tree::world::World;
 use crate::view::conflict_index::ConflictIndex;
-use crate::view::merged_values::MergedValues;
+use crate::view::merged_values::{Merged, MergedValues};
 use crate::view::previous_head::Before;
 use crate::view::{NodeView, ViewChanges};
 
@@ -56,11 +55,7 @@ impl DerivedState {
         }
         written.extend(causes.iter().map(|(holder, _)| *holder));
         let mut holders = self.merged.update(head, causes);
-        holders.retain(|id| {
-            self.merged
-                .get(*id)
-                .is_some_and(|merged| merged.is_in_conflict())
-        });
+        holders.retain(|id| self.merged.get(*id).is_some_and(Merged::is_in_conflict));
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of a partly rebuilt tree.
             self.views.take();
@@ -87,23 +82,20 @@ impl DerivedState {
         let viewed = nodes.iter().map(|(id, _)| id);
         self.conflicts
             .outdate(viewed.chain(&written).copied(), known);
-        let mut changes = ViewChanges {
-            nodes,
-            has_new_fields,
-            written: SmallVec::new(),
-            applied_ops: SmallVec::new(),
-            merged_conflicts: holders,
-            replaced: Vec::new(),
-        };
         // Both lists are sorted by id.
-        let mut changed = changes.nodes.iter().map(|(id, _)| *id).peekable();
+        let mut changed = nodes.iter().map(|(id, _)| *id).peekable();
         let stays = |id: &NodeId| {
             while changed.next_if(|other| *other < *id).is_some() {}
             *id == NodeId::ROOT || changed.peek() != Some(id) && head.tree.shows(*id)
         };
         written.retain(stays);
-        changes.written = written;
-        changes
+        ViewChanges {
+            nodes,
+            has_new_fields,
+            written,
+            merged_conflicts: holders,
+            ..ViewChanges::default()
+        }
     }
 
     pub(crate) fn node(&self, head: &World, id: NodeId) -> Option<&NodeView> {

@@ -34,11 +34,8 @@ impl LostTexts<'_> {
             node.map(|node| self.lost_texts(node)).unwrap_or_default()
         };
         ids.retain(|id| !losers(id).is_empty());
-        let merged = self
-            .view
-            .merged
-            .in_conflict()
-            .filter(|id| !ids.contains(id));
+        let merged = self.view.merged.in_conflict();
+        let merged = merged.filter(|id| !ids.contains(id));
         let mut own = Vec::from_iter(ids.iter().copied().chain(merged));
         own.retain(|id| losers(id).iter().any(|lost| lost.author == author));
         own.sort_unstable();
@@ -75,11 +72,8 @@ impl LostTexts<'_> {
         }
         let winner = values.pop().or_else(|| self.shown_writes(node).pop());
         marked.extend(values);
-        marked.retain(|lost| {
-            winner
-                .as_ref()
-                .is_some_and(|winner| winner.value != lost.value)
-        });
+        let shown = winner.as_ref().map(|winner| &winner.value);
+        marked.retain(|lost| shown.is_some_and(|shown| *shown != lost.value));
         marked.sort_by_key(|lost| (lost.stamp, lost.author));
         marked.dedup();
         marked.extend(winner.filter(|_| !marked.is_empty()));
@@ -99,14 +93,8 @@ impl LostTexts<'_> {
         let closing = marked.iter().take(closed).map(|lost| (lost, Value::Null));
         // A null also answers the marker of a replica that has not seen the decision.
         let opening = live.iter().map(|lost| {
-            (
-                lost,
-                if decides {
-                    Value::Null
-                } else {
-                    lost.value.clone()
-                },
-            )
+            let text = (!decides).then(|| lost.value.clone());
+            (lost, text.unwrap_or(Value::Null))
         });
         Vec::from_iter(closing.chain(opening).filter_map(|(lost, value)| {
             Some(TreeOp::Write {
@@ -137,10 +125,8 @@ impl LostTexts<'_> {
             return Vec::new();
         }
         let mut writes = self.shown_writes(node);
-        let Some(winner) = writes
-            .pop()
-            .filter(|own| is_merged_text || own.value.as_text().is_some())
-        else {
+        let is_text = |own: &Sibling| is_merged_text || own.value.as_text().is_some();
+        let Some(winner) = writes.pop().filter(is_text) else {
             return Vec::new();
         };
         let is_kept = |text: &str| is_merged_text || has_several_words(text);
@@ -150,14 +136,11 @@ impl LostTexts<'_> {
     }
 
     fn shown_writes(self, node: &Node) -> Vec<Sibling> {
+        let head = self.view.head;
         if node.shares().is_some() {
-            self.view
-                .head
-                .tree
-                .live_shares(&self.view.head.causality, node)
-                .values()
+            head.tree.live_shares(&head.causality, node).values()
         } else {
-            self.view.head.live_siblings(node, &Cell::Scalar)
+            head.live_siblings(node, &Cell::Scalar)
         }
     }
 

@@ -80,11 +80,9 @@ impl MergedValues {
     /// Returns every bag node that has a merged value in the old or the new tree. Used after the tree was replaced.
     /// Each node is paired with itself as the changed node.
     pub(crate) fn all(&self, tree: &Tree) -> Vec<(NodeId, NodeId)> {
-        tree.holders()
-            .iter()
-            .chain(self.by_holder.keys())
-            .map(|id| (*id, *id))
-            .collect()
+        let holders = tree.holders();
+        let ids = holders.iter().chain(self.by_holder.keys());
+        ids.map(|id| (*id, *id)).collect()
     }
 
     /// Recomputes the merged values of these bag nodes. Returns the nodes whose merged value has changed, sorted.
@@ -99,11 +97,8 @@ impl MergedValues {
         for causes in causes.chunk_by(|one, next| one.0 == next.0) {
             let id = causes[0].0;
             let running = self.running.remove(&id);
-            let holder = world
-                .tree
-                .nodes
-                .get(&id)
-                .filter(|node| id != NodeId::ROOT && node.shares().is_some());
+            let holder = world.node(id);
+            let holder = holder.filter(|node| id != NodeId::ROOT && node.shares().is_some());
             let now = holder.and_then(|holder| {
                 let counted =
                     running.and_then(|running| self.count_on(world, holder, running, causes));

@@ -82,21 +82,6 @@ impl<'a> TreeView<'a> {
         writes.map(|(rank, value)| (rank.into(), value)).collect()
     }
 
-    /// The values of the live writes of a cell in all bag nodes, including the losing [`siblings`](Self::siblings).
-    /// O(bag nodes).
-    #[doc(hidden)]
-    pub fn live_values(self, cell: &'a Cell) -> impl Iterator<Item = Value> + 'a {
-        let nodes = &self.head.tree.nodes;
-        let written = |node: Cow<'_, Node>| node.cells.get(cell).first().map(|_| node.home.id());
-        let mut ids: Vec<_> = match cell {
-            Cell::Scalar => nodes.nodes().filter_map(written).collect(),
-            Cell::Attribute(_) => nodes.pages.with_attributes().filter_map(written).collect(),
-        };
-        ids.sort_unstable();
-        let writes = ids.into_iter().flat_map(move |id| self.siblings(id, cell));
-        writes.map(|(_, value)| value)
-    }
-
     /// The creation path of a bag node; `None` if the bag node is not known.
     #[must_use]
     pub fn home(self, id: NodeId) -> Option<&'a HomePath> {
@@ -169,50 +154,10 @@ impl<'a> TreeView<'a> {
         changes
     }
 
-    /// Whether a bag node is removed or unknown.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_gone(self, id: NodeId) -> bool {
-        !self.head.node(id).is_some_and(Node::is_alive)
-    }
-
-    /// Whether a bag node is gone, or remains only as the way to bag nodes that unknown Moves have brought there.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_gone_but_for_moves(self, id: NodeId, is_known: impl Fn(&Logged) -> bool) -> bool {
-        let nodes = &self.head.tree.nodes;
-        let mut open = Vec::from_iter(nodes.get(&id));
-        while let Some(node) = open.pop() {
-            if node.own_life {
-                return false;
-            }
-            for child in nodes
-                .children(node)
-                .filter(|child| child.is_alive() && !has_unknown_move(child, &is_known))
-            {
-                if child.own_life {
-                    return false;
-                }
-                open.push(child);
-            }
-        }
-        true
-    }
-
     /// Whether a bag node is gone, and was removed whole.
     pub(crate) fn is_retired(self, id: NodeId) -> bool {
-        let tree = &self.head.tree;
-        tree.nodes
-            .get(&id)
-            .is_some_and(|node| !node.is_alive() && tree.is_retired(node))
-    }
-
-    /// Returns the counters and the policy-merged values in the subtree rooted at `top`.
-    #[doc(hidden)]
-    pub fn merged_nodes(self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {
-        let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
-        (nodes.take_while(move |_| !self.merged.by_holder.is_empty()))
-            .filter(move |node| self.merged.get(node.id()).is_some())
+        let node = self.head.node(id);
+        node.is_some_and(|node| !node.is_alive() && self.head.tree.is_retired(node))
     }
 
     /// The live writes of the shares of a bag node, each with the id of its share.
@@ -226,9 +171,66 @@ impl<'a> TreeView<'a> {
         writes.collect()
     }
 
+    pub(crate) fn scalar_write(self, id: NodeId, value: Value) -> Option<TreeOp> {
+        Some(TreeOp::Write {
+            node: self.home(id)?.clone(),
+            cell: Cell::Scalar,
+            value,
+        })
+    }
+}
+
+#[doc(hidden)]
+impl<'a> TreeView<'a> {
+    /// The values of the live writes of a cell in all bag nodes, including the losing [`siblings`](Self::siblings).
+    /// O(bag nodes).
+    pub fn live_values(self, cell: &'a Cell) -> impl Iterator<Item = Value> + 'a {
+        let nodes = &self.head.tree.nodes;
+        let written = |node: Cow<'_, Node>| node.cells.get(cell).first().map(|_| node.home.id());
+        let mut ids: Vec<_> = match cell {
+            Cell::Scalar => nodes.nodes().filter_map(written).collect(),
+            Cell::Attribute(_) => nodes.pages.with_attributes().filter_map(written).collect(),
+        };
+        ids.sort_unstable();
+        let writes = ids.into_iter().flat_map(move |id| self.siblings(id, cell));
+        writes.map(|(_, value)| value)
+    }
+
+    /// Whether a bag node is removed or unknown.
+    #[must_use]
+    pub fn is_gone(self, id: NodeId) -> bool {
+        !self.head.node(id).is_some_and(Node::is_alive)
+    }
+
+    /// Whether a bag node is gone, or remains only as the way to bag nodes that unknown Moves have brought there.
+    #[must_use]
+    pub fn is_gone_but_for_moves(self, id: NodeId, is_known: impl Fn(&Logged) -> bool) -> bool {
+        let nodes = &self.head.tree.nodes;
+        let mut open = Vec::from_iter(nodes.get(&id));
+        while let Some(node) = open.pop() {
+            if node.own_life {
+                return false;
+            }
+            let living = nodes.children(node).filter(|child| child.is_alive());
+            for child in living.filter(|child| !has_unknown_move(child, &is_known)) {
+                if child.own_life {
+                    return false;
+                }
+                open.push(child);
+            }
+        }
+        true
+    }
+
+    /// Returns the counters and the policy-merged values in the subtree rooted at `top`.
+    pub fn merged_nodes(self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {
+        let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
+        (nodes.take_while(move |_| !self.merged.by_holder.is_empty()))
+            .filter(move |node| self.merged.get(node.id()).is_some())
+    }
+
     /// Whether applying a draft's op would overwrite a counter share that already includes at least as many increments
     /// as the draft.
-    #[doc(hidden)]
     #[must_use]
     pub fn lowers_share(self, op: &TreeOp) -> bool {
         let TreeOp::Write {
@@ -247,7 +249,6 @@ impl<'a> TreeView<'a> {
     }
 
     /// Whether the result of an op is visible, or is listed in a conflict.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_result_of(self, op: &TreeOp) -> bool {
         let node = self.head.tree.nodes.get(&op.node().id());
@@ -271,26 +272,14 @@ impl<'a> TreeView<'a> {
             }
             TreeOp::Remove { .. } => false,
             TreeOp::Clear { .. } => {
-                node.living_children == 0
-                    && self
-                        .head
-                        .concurrent_writes(node.home.id(), &Cell::Scalar)
-                        .is_empty()
+                let writes = || self.head.concurrent_writes(node.home.id(), &Cell::Scalar);
+                node.living_children == 0 && writes().is_empty()
             }
         }
     }
 
-    pub(crate) fn scalar_write(self, id: NodeId, value: Value) -> Option<TreeOp> {
-        Some(TreeOp::Write {
-            node: self.home(id)?.clone(),
-            cell: Cell::Scalar,
-            value,
-        })
-    }
-
     /// Returns the Writes that put `value` back, if a write from before `stamp` has replaced it. They keep the texts that
     /// they replace.
-    #[doc(hidden)]
     #[must_use]
     pub fn overtaken_writes(self, id: NodeId, value: &Value, stamp: Stamp) -> Option<Vec<TreeOp>> {
         let shown = self.value(id).filter(|_| self.merged.get(id).is_none())?;
@@ -307,7 +296,6 @@ impl<'a> TreeView<'a> {
     /// Returns Writes that protect counter totals from compaction. Of two concurrent totals, the total with more
     /// increments wins, but compaction keeps only the later total. A winning total that is older must therefore be
     /// written again. O(shares).
-    #[doc(hidden)]
     #[must_use]
     pub fn outranked_tallies(self) -> Vec<TreeOp> {
         let (tree, causality) = (&self.head.tree, &self.head.causality);
@@ -316,10 +304,8 @@ impl<'a> TreeView<'a> {
             .filter_map(|id| tree.nodes.get(id)?.shares())
             .flatten();
         let outranked = shares.filter_map(|(id, label)| {
-            let node = tree
-                .nodes
-                .get(id)
-                .filter(|node| node.cells.get(&Cell::Scalar).len() > 1)?;
+            let has_rivals = |node: &&Node| node.cells.get(&Cell::Scalar).len() > 1;
+            let node = tree.nodes.get(id).filter(has_rivals)?;
             let counting = tree.counting_write(causality, node, Some(label))?;
             let latest = tree.counting_write(causality, node, None)?;
             (counting != latest).then(|| TreeOp::Write {

@@ -43,10 +43,8 @@ impl BagUpdater<'_> {
 
     /// Gives the write of each replaced bag node the id that its subscribers know.
     pub(crate) fn report_successors(&mut self, mut predecessors: BTreeMap<NodeId, NodeId>) {
-        let writes = self
-            .reported
-            .iter_mut()
-            .filter(|change| change.kind != ChangeKind::Conflict);
+        let writes = self.reported.iter_mut();
+        let writes = writes.filter(|change| change.kind != ChangeKind::Conflict);
         for change in writes {
             if let Some(old) = predecessors.remove(&change.id) {
                 change.old_ancestors = vec![std::mem::replace(&mut change.id, old)];
