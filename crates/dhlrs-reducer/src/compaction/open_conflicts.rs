@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_bag::{NodeId, Value};
-use dhlrs_clock::{Stamp, VersionVector};
+use dhlrs_clock::VersionVector;
 use dhlrs_feed::{Cell, FeedId};
 
-use crate::Reducer;
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::records::table::RecordTable;
@@ -39,10 +38,8 @@ impl OpenConflicts {
         let mut cells: BTreeSet<_> = world.kept.cells.keys().cloned().collect();
         let mut removals = Vec::new();
         for node in world.tree.nodes.pages.unusual() {
-            let several = node
-                .cells
-                .iter()
-                .filter(|(cell, writes)| writes.len() > 1 && is_data(cell));
+            let several = node.cells.iter();
+            let several = several.filter(|(cell, writes)| writes.len() > 1 && is_data(cell));
             cells.extend(several.map(|(cell, _)| (node.home.id(), cell.clone())));
         }
         let slots = if world.tree.removes.is_empty() {
@@ -77,11 +74,8 @@ impl OpenConflicts {
     /// Builds the table of unresolved conflicts that compaction has removed from the tree of the new snapshot `base`.
     /// `settled` contains events that causally precede everything after the snapshot.
     pub(crate) fn table_for(self, base: &World, settled: &VersionVector<FeedId>) -> KeptConflicts {
-        let undated = base
-            .tree
-            .removes
-            .iter()
-            .filter(|(dot, _)| base.recent_stamp(dot).is_none());
+        let undated = base.tree.removes.iter();
+        let undated = undated.filter(|(dot, _)| base.recent_stamp(dot).is_none());
         let mut table = KeptConflicts {
             remove_stamps: undated.map(|(dot, remove)| (*dot, remove.stamp)).collect(),
             marked: base.reduced(),
@@ -138,27 +132,4 @@ fn is_half_record(base: &World, id: NodeId, follows_removal: impl Fn(&Rank) -> b
             && base.removal(node).is_none()
             && !base.has_assertion(node, follows_removal)
     })
-}
-
-impl Reducer {
-    /// Returns the timestamp up to which conflicts may be missing, because the replica started from a checkpoint or
-    /// exceeded its conflict limit. Returns `None` if no conflict is missing.
-    #[must_use]
-    pub fn lacks_conflicts_upto(&self) -> Option<Stamp> {
-        self.base.kept.lacks_upto
-    }
-
-    /// How full the table of kept conflicts was at the last compaction point.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn kept_conflicts_percent(&self) -> usize {
-        self.base.kept.fill_percent
-    }
-
-    /// The number of open conflicts that were dropped because the table of kept conflicts was full.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn dropped_conflicts(&self) -> u64 {
-        self.base.kept.dropped
-    }
 }

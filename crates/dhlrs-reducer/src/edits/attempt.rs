@@ -19,7 +19,7 @@ use crate::edits::whole_values::parts;
 use crate::tree::rivals::WHOLE_INCARNATIONS;
 use crate::tree::shares::possible_holder;
 use crate::view::displaced_labels::looks_displaced;
-use crate::{IntentError, Reducer, Replacements};
+use crate::{IntentError, Replacements, TreeView};
 
 /// The maximum total size in bytes of a transaction's ops, each encoded separately. Allows for the largest value, plus
 /// 4 KiB for its position.
@@ -31,11 +31,11 @@ pub const PART_EVENTS_MAX: usize = 4_096;
 
 /// The edits of one intent as tree ops. Each edit is validated against the result of the earlier edits.
 ///
-/// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are applied. Ops that must all
-/// apply or none go into one transaction.
+/// Made by [`Reducer::attempt`](crate::Reducer::attempt). Nothing changes until the events that carry the ops are
+/// applied. Ops that must all apply or none go into one transaction.
 #[derive(Debug)]
 pub struct Attempt<'a> {
-    pub(crate) reducer: &'a Reducer,
+    pub(crate) view: TreeView<'a>,
     pub(crate) bag: Bag,
     revision: u64,
     pub(crate) unseen: OnConcurrentWrite,
@@ -87,7 +87,7 @@ pub(crate) struct Notes {
     /// The bag nodes created in this attempt, keyed by their ids in the fork.
     made: IdMap<Made>,
     /// The parent bag and the label of each bag node that was moved or renamed, keyed by the id of its `HomePath`.
-    stands: BTreeMap<NodeId, (NodeId, Label)>,
+    relocated: BTreeMap<NodeId, (NodeId, Label)>,
     /// The new order keys of pre-existing bag nodes, keyed by their ids in the fork.
     pub(crate) keys: BTreeMap<NodeId, OrderKey>,
     /// The existing bag nodes that this attempt targets with a Create or Move. Each is identified by the id of its
@@ -128,7 +128,7 @@ impl Notes {
             true => self.made = fresh.made,
             false => self.made.extend(fresh.made),
         }
-        self.stands.extend(fresh.stands);
+        self.relocated.extend(fresh.relocated);
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
         self.retired.extend(fresh.retired);
@@ -143,14 +143,10 @@ impl Notes {
     }
 }
 
-impl Reducer {
-    /// Starts an attempt to edit the bag that [`Reducer::show`] keeps up to date.
-    ///
-    /// `unseen` decides what happens to concurrent writes below a bag node that an edit removes or clears.
-    #[must_use]
-    pub fn attempt(&self, bag: &Bag, unseen: OnConcurrentWrite) -> Attempt<'_> {
-        Attempt {
-            reducer: self,
+impl<'a> Attempt<'a> {
+    pub(crate) fn new(view: TreeView<'a>, bag: &Bag, unseen: OnConcurrentWrite) -> Self {
+        Self {
+            view,
             bag: bag.clone(),
             revision: bag.revision() + 1,
             unseen,
@@ -175,9 +171,7 @@ impl Reducer {
             may_part: false,
         }
     }
-}
 
-impl<'a> Attempt<'a> {
     /// Sets the author's grant. Optional ops are then omitted if the grant does not allow them.
     #[doc(hidden)]
     #[must_use]
@@ -264,10 +258,8 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) fn is_granted_since(&self, start: &Savepoint) -> bool {
-        self.ops
-            .iter()
-            .skip(start.ops)
-            .all(|op| self.is_granted(op))
+        let mut since = self.ops.iter().skip(start.ops);
+        since.all(|op| self.is_granted(op))
     }
 
     /// Accepts the current edit.
@@ -431,12 +423,7 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) fn bytes_of(&self, begin: usize, end: usize) -> usize {
-        let upto = |count: usize| {
-            count
-                .checked_sub(1)
-                .and_then(|at| self.sums.get(at))
-                .copied()
-        };
+        let upto = |count: usize| self.sums.get(count.checked_sub(1)?).copied();
         upto(end).unwrap_or(0) - upto(begin).unwrap_or(0)
     }
 
@@ -525,7 +512,7 @@ impl<'a> Attempt<'a> {
             return Ok(HomePath::root());
         }
         let made = self.made(id).map(|made| &made.home);
-        let home = made.or_else(|| self.reducer.home(id)).cloned();
+        let home = made.or_else(|| self.view.home(id)).cloned();
         // If neither the attempt nor the reducer knows the bag node, the bag is outdated.
         home.ok_or_else(|| IntentError::stale(self.path(id)))
     }
@@ -542,15 +529,13 @@ impl<'a> Attempt<'a> {
     pub(crate) fn key(&self, id: NodeId) -> OrderKey {
         let noted = self.fresh.keys.get(&id).or(self.noted.keys.get(&id));
         let key = noted.or_else(|| Some(&self.made(id)?.key));
-        let key = key.or_else(|| self.reducer.order_key(id));
+        let key = key.or_else(|| self.view.order_key(id));
         key.cloned().unwrap_or_default()
     }
 
     pub(crate) fn path(&self, id: NodeId) -> Path<'static> {
-        self.bag
-            .node_by_id(id)
-            .map(|node| node.path())
-            .unwrap_or_default()
+        let node = self.bag.node_by_id(id);
+        node.map(|node| node.path()).unwrap_or_default()
     }
 
     pub(crate) fn no_resolvers(&self, id: NodeId) -> IntentError {
@@ -616,7 +601,7 @@ impl<'a> Attempt<'a> {
 
     /// Whether a new bag node may have this creation path. `may_reuse` allows the path of a removed bag node.
     pub(crate) fn is_free(&self, slot: &HomePath, may_reuse: bool) -> bool {
-        match (self.stands(slot), slot.home()) {
+        match (self.parent_and_label(slot), slot.home()) {
             (Some((at, name)), Some((bag, HomeStep::Labelled { label, .. }))) => {
                 may_reuse && at == bag.id() && name == *label && !self.is_retired(slot)
             }
@@ -626,7 +611,7 @@ impl<'a> Attempt<'a> {
 
     /// Whether this attempt has moved, renamed or retired a bag node, so that its creation path is taken.
     pub(crate) fn has_taken_slots(&self) -> bool {
-        let has_taken = |notes: &Notes| !notes.stands.is_empty() || !notes.retired.is_empty();
+        let has_taken = |notes: &Notes| !notes.relocated.is_empty() || !notes.retired.is_empty();
         has_taken(&self.fresh) || has_taken(&self.noted)
     }
 
@@ -634,7 +619,7 @@ impl<'a> Attempt<'a> {
         let id = slot.id();
         self.fresh.retired.contains(&id)
             || self.noted.retired.contains(&id)
-            || self.reducer.is_retired(id)
+            || self.view.is_retired(id)
     }
 
     fn check_label(&self, parent: NodeId, label: &Label) -> Result<(), IntentError> {
@@ -665,9 +650,9 @@ impl<'a> Attempt<'a> {
         } else {
             self.remove_rivals(id)?;
             let home_id = node.id();
-            let name = self.stands_with(&node).map(|(_, name)| name);
+            let name = self.position(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());
-            self.fresh.stands.insert(home_id, (bag.id(), name));
+            self.fresh.relocated.insert(home_id, (bag.id(), name));
             self.fresh.asserted.insert(home_id);
             self.push(TreeOp::Move {
                 node,
@@ -680,10 +665,7 @@ impl<'a> Attempt<'a> {
 
     fn rename(&mut self, id: NodeId, label: &Label) -> Result<(), IntentError> {
         let node = self.home(id)?;
-        let shown = self
-            .bag
-            .node_by_id(id)
-            .map(|shown_node| shown_node.label().clone());
+        let shown = self.bag.node_by_id(id).map(|shown| shown.label().clone());
         if shown.as_ref() == Some(label) {
             return Ok(());
         }
@@ -691,8 +673,8 @@ impl<'a> Attempt<'a> {
         self.remove_rivals(id)?;
         // A bag node that lost a label conflict may already have this label. The Rename then renews the node's claim to
         // the label.
-        let bag = (self.stands_with(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
-        self.fresh.stands.insert(node.id(), (bag, label.clone()));
+        let bag = (self.position(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
+        self.fresh.relocated.insert(node.id(), (bag, label.clone()));
         self.push(TreeOp::Rename {
             node,
             label: label.clone(),
@@ -701,28 +683,25 @@ impl<'a> Attempt<'a> {
 
     /// Returns the parent bag and the label of a bag node. Returns `None` if the bag node is unknown, or was created in
     /// this attempt and is still at its creation path.
-    fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+    fn parent_and_label(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let home_id = home.id();
-        let noted = self
-            .fresh
-            .stands
-            .get(&home_id)
-            .or(self.noted.stands.get(&home_id));
-        noted.cloned().or_else(|| self.reducer.stands(home))
+        let fresh = self.fresh.relocated.get(&home_id);
+        let noted = fresh.or(self.noted.relocated.get(&home_id));
+        noted.cloned().or_else(|| self.view.parent_and_label(home))
     }
 
     /// Whether this attempt has moved or renamed the bag node with this creation path.
     pub(crate) fn has_left(&self, home: NodeId) -> bool {
-        self.fresh.stands.contains_key(&home) || self.noted.stands.contains_key(&home)
+        self.fresh.relocated.contains_key(&home) || self.noted.relocated.contains_key(&home)
     }
 
     /// Returns the current parent bag and label of a bag node, or `None` for the tree's root.
-    fn stands_with(&self, node: &HomePath) -> Option<(NodeId, Label)> {
+    fn position(&self, node: &HomePath) -> Option<(NodeId, Label)> {
         let at_home = || match node.home()? {
             (bag, HomeStep::Labelled { label, .. }) => Some((bag.id(), label.clone())),
             (_, HomeStep::Anonymous(_)) => None,
         };
-        self.stands(node).or_else(at_home)
+        self.parent_and_label(node).or_else(at_home)
     }
 }
 

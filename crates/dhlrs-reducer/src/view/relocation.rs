@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::{NodeId, Op};
 
-use crate::view::bag_ops::Showing;
+use crate::view::bag_ops::BagUpdater;
 use crate::view::displaced_labels::{displaced_label, shown_label};
 
 /// A bag is sorted, instead of moving each child, if it has fewer than this many children for each moved one.
@@ -19,7 +19,7 @@ pub(crate) enum Obstacle {
     Place,
 }
 
-impl Showing<'_> {
+impl BagUpdater<'_> {
     /// Removes the deleted bag nodes. Returns the nodes whose removal must wait, because a descendant has to move out
     /// first or because they are inside a replaced bag.
     pub(crate) fn remove_gone(&mut self, replaced: &BTreeSet<NodeId>) -> Vec<NodeId> {
@@ -60,7 +60,7 @@ impl Showing<'_> {
     }
 
     /// Moves and renames the bag nodes that are still visible, each as soon as its label is free in the target bag.
-    pub(crate) fn move_who_stays(&mut self) {
+    pub(crate) fn move_survivors(&mut self) {
         let mut moving: Vec<NodeId> = self
             .stayed()
             .filter(|(id, old, now)| {
@@ -211,7 +211,7 @@ impl Showing<'_> {
 
     /// Moves children in their final order, so that each follows a sibling that is already in place.
     fn move_each(&mut self, parent: NodeId, mut ids: Vec<NodeId>) {
-        ids.sort_by_cached_key(|id| self.reducer.head.tree.position(parent, *id, None));
+        ids.sort_by_cached_key(|id| self.source.head.tree.position(parent, *id, None));
         for id in ids {
             let after = self.after(id, parent);
             let Some(node) = self.bag.node_by_id(id) else {
@@ -233,7 +233,7 @@ impl Showing<'_> {
         };
         let stored = node.children().filter(|child| !child.is_overlay());
         let mut places: BTreeMap<NodeId, u32> = stored.map(|child| child.id()).zip(0..).collect();
-        let children = self.reducer.children(bag);
+        let children = self.source.children(bag);
         let mut order: Vec<u32> = children.filter_map(|id| places.remove(&id)).collect();
         let mut others: Vec<u32> = places.into_values().collect();
         others.sort_unstable();
