@@ -60,7 +60,7 @@ impl Writer {
     pub(crate) fn write(&mut self, path: &str, value: i64) -> Result<(), String> {
         let path = Path::parse(path).map_err(|error| error.to_string())?;
         let node = self.bag.node(&path).ok_or("there is no such bag node")?;
-        let home = self.reducer.home(node.id());
+        let home = self.reducer.view().home(node.id());
         let write = TreeOp::Write {
             node: home.cloned().ok_or("the reducer does not know it")?,
             cell: Cell::Scalar,

@@ -84,7 +84,8 @@ impl ControlFollower {
     fn leave_lost_branch(&mut self, recorder: &mut Recorder<'_, '_>) {
         let (replica, now_ms) = (&*recorder.replica, recorder.now.monotonic_ms);
         let own = replica.own.signed_end();
-        let Some((feed, end)) = own.filter(|(feed, _)| replica.reducer.is_on_lost_branch(feed))
+        let Some((feed, end)) =
+            own.filter(|(feed, _)| replica.reducer.history().is_on_lost_branch(feed))
         else {
             self.lost_branch_since_ms = None;
             return;
@@ -150,11 +151,11 @@ fn acknowledge_compaction(recorder: &mut Recorder<'_, '_>) {
         // Do not acknowledge twice. If our first acknowledgement is still waiting for the events that it depends
         // on, a second acknowledgement would wait too.
         Some(Standing::Writes(feed)) => {
-            let mark = replica.reducer.awaited_mark();
+            let mark = replica.reducer.compaction().awaited_mark();
             // A new grant opens a new feed, in which nothing has been acknowledged yet.
             let own = &replica.own;
             let referenced = own.written_to(&feed).map(|_| own.referenced_control);
-            replica.reducer.owes_seen(&feed) && mark > referenced
+            replica.reducer.compaction().owes_seen(&feed) && mark > referenced
         }
         _ => false,
     };
@@ -162,7 +163,7 @@ fn acknowledge_compaction(recorder: &mut Recorder<'_, '_>) {
         // Two replicas may have reapplied different drafts of the same counter share. The root-key node writes the
         // greater value again, because compaction would otherwise drop that value.
         let is_root = replica.replication.keeper.is_some();
-        let outranked = is_root.then(|| replica.reducer.outranked_tallies());
+        let outranked = is_root.then(|| replica.reducer.view().outranked_tallies());
         for op in outranked.into_iter().flatten() {
             let again = vec![vec![Payload::Tree(op)]];
             _ = recorder.write_plain(again);

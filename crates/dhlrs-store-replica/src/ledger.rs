@@ -161,8 +161,8 @@ impl Ledger<'_> {
     /// acknowledged the last compaction point. A feed also blocks compaction if one of its signed batches is only
     /// partly applied, and other events depend on that batch.
     pub(crate) fn blocking_feeds(&self, ends: &[(FeedId, FeedEnd)]) -> Vec<FeedId> {
-        let mut feeds = self.reducer.unacknowledged(ends);
-        feeds.extend(self.reducer.leaned_on(ends));
+        let mut feeds = self.reducer.compaction().unacknowledged(ends);
+        feeds.extend(self.reducer.compaction().leaned_on(ends));
         feeds
     }
 
@@ -177,10 +177,10 @@ impl Ledger<'_> {
         let Some(keeper) = self.keeper else {
             return false;
         };
-        let events = self.reducer.events_since_mark();
+        let events = self.reducer.compaction().events_since_mark();
         let much = keeper.mark_events.max(nodes / NODES_AN_EVENT);
         (events >= much && has_cooled_down || since_ms >= keeper.mark_interval_ms)
-            && self.reducer.wants_mark()
+            && self.reducer.compaction().wants_mark()
     }
 
     /// Returns the time in ms since the newest compaction point, or else since the first control record. `None`: there is
@@ -200,7 +200,7 @@ impl Ledger<'_> {
             let default_ms = is_browser.then_some(BROWSER_ABSENCE_MS_MAX);
             keeper.evict_after_ms.or(default_ms)
         };
-        let mark = self.reducer.awaited_mark().unwrap_or(0);
+        let mark = self.reducer.compaction().awaited_mark().unwrap_or(0);
         // A feed that was opened after the compaction point has had less time to acknowledge it.
         let waited_ms = |feed: &FeedId| {
             let since = log.record(mark.max(feed.epoch.number()));

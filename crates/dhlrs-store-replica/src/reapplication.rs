@@ -233,7 +233,7 @@ fn copies(replica: &Replica, feed: &FeedId, free: &[DraftId]) -> Option<Copies> 
     let end = drafts.clone().flat_map(|(_, draft)| draft.deps());
     let end = end.map(|dep| &dep.dot).find(|dot| dot.feed == *feed);
     let mut seen = end
-        .map(|end| replica.reducer.seen_by(end))
+        .map(|end| replica.reducer.history().seen_by(end))
         .unwrap_or_default();
     let mut named = VersionVector::new();
     for (id, draft) in drafts {

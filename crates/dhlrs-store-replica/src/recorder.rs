@@ -217,10 +217,14 @@ impl<'a, 'c> Recorder<'a, 'c> {
             let Some((stamp, value)) = self.replica.facts.repeats.get(&id) else {
                 continue;
             };
-            if self.replica.reducer.value(id) == Some(value) {
+            if self.replica.reducer.view().value(id) == Some(value) {
                 continue;
             }
-            let writes = self.replica.reducer.overtaken_writes(id, value, *stamp);
+            let writes = self
+                .replica
+                .reducer
+                .view()
+                .overtaken_writes(id, value, *stamp);
             self.replica.facts.repeats.remove(&id);
             if let Some(ops) = writes {
                 let transactions =

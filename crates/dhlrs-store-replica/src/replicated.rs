@@ -178,7 +178,8 @@ impl Replicated {
     fn must_pause(&self, state: &State) -> bool {
         // A compaction needs the acknowledgement of each writer, which follows that writer's other events. Replicas that
         // become full together would wait for each other, so these events may use the headroom.
-        let awaits_compaction = || self.can_compact() && self.replica.reducer.wants_mark();
+        let awaits_compaction =
+            || self.can_compact() && self.replica.reducer.compaction().wants_mark();
         state.is_leaving
             || state.memory.pressure == MemoryPressure::Full
                 && (state.memory.is_exhausted || !awaits_compaction())

@@ -183,7 +183,10 @@ impl<'a> ReplicaView<'a> {
     /// Returns the other authors for which the root-key node's next compaction waits. `O(feeds)`.
     #[must_use]
     pub fn delaying_compaction(self) -> Vec<PublicKey> {
-        let Some(replica) = self.replica().filter(|own| own.reducer.wants_mark()) else {
+        let Some(replica) = self
+            .replica()
+            .filter(|own| own.reducer.compaction().wants_mark())
+        else {
             return Vec::new();
         };
         let ledger = replica.ledger();
@@ -220,7 +223,13 @@ impl<'a> ReplicaView<'a> {
         let mut newest = BTreeMap::new();
         for feed in replica.reducer.frontier().keys() {
             let last = newest.entry(feed.author).or_default();
-            *last = replica.reducer.reduced_of(feed).0.to_bits().max(*last);
+            *last = replica
+                .reducer
+                .history()
+                .reduced_of(feed)
+                .0
+                .to_bits()
+                .max(*last);
         }
         newest.remove(&replica.key());
         let source = self.state.attributions.source.clone()?;

@@ -116,8 +116,8 @@ impl PastReader {
         let (concurrent_hashes, overruled_hashes) = match &self.state.kind {
             #[cfg(feature = "replicated")]
             Kind::Replicated(own) => (
-                own.replica.reducer().concurrent_hashes(),
-                own.replica.reducer().overruled_hashes(),
+                own.replica.reducer().conflicts().concurrent_hashes(),
+                own.replica.reducer().removed_records().overruled_hashes(),
             ),
             _ => Default::default(),
         };

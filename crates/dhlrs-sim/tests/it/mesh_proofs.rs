@@ -135,8 +135,16 @@ fn a_writer_that_loses_power_again_and_again_loses_nothing_and_forks_no_feed() {
             feeds as u64 <= crashes,
             "{feeds} feeds: at most one a process"
         );
-        assert_eq!(store(&field, at).replica().feeds_closed().count(), 0, "no fork");
-        assert_eq!(store(&field, at).replica().draft_events().count(), 0, "no drafts");
+        assert_eq!(
+            store(&field, at).replica().feeds_closed().count(),
+            0,
+            "no fork"
+        );
+        assert_eq!(
+            store(&field, at).replica().draft_events().count(),
+            0,
+            "no drafts"
+        );
     }
 }
 
@@ -220,7 +228,12 @@ fn a_strangers_event_under_any_name_is_refused_and_locks_nobody_out() {
     let mut names = vec![*author(2).feed()];
     hostile.field.write(0, set("mine", 1));
     hostile.field.cluster.run_for(500);
-    names.extend(store(&hostile.field, 0).replica().feeds_held().map(|(feed, _)| feed));
+    names.extend(
+        store(&hostile.field, 0)
+            .replica()
+            .feeds_held()
+            .map(|(feed, _)| feed),
+    );
     for feed in &names {
         hostile.says(run_message(feed, &run));
     }

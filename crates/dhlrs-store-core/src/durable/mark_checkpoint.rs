@@ -100,5 +100,5 @@ impl NextMark {
 
 /// Whether events since the last compaction point belong to field records. A compaction point keeps only the tree.
 fn has_field_records(reducer: &Reducer) -> bool {
-    reducer.copied_log_of(&HomePath::root(), None).any(|event| matches!(&event.payload, Payload::Other { kind, .. } if FIELD_RECORD_KINDS.contains(&kind.as_str())))
+    reducer.history().copied_log_of(&HomePath::root(), None).any(|event| matches!(&event.payload, Payload::Other { kind, .. } if FIELD_RECORD_KINDS.contains(&kind.as_str())))
 }

@@ -60,7 +60,7 @@ impl Compaction {
     pub(crate) fn resume_checks(&mut self, reducer: &Reducer, now: Time) {
         if self.quiet_checks >= IDLE_CHECKS
             && progress(reducer) != self.progress_at_check
-            && reducer.wants_mark()
+            && reducer.compaction().wants_mark()
         {
             self.quiet_checks = 0;
             self.next_check_ms = Some(now.monotonic_ms.saturating_add(CHECK_MS));
@@ -119,7 +119,10 @@ impl Compaction {
         if is_early || self.keeps_history {
             return false;
         }
-        let (progress, wants_mark) = (progress(&replica.reducer), replica.reducer.wants_mark());
+        let (progress, wants_mark) = (
+            progress(&replica.reducer),
+            replica.reducer.compaction().wants_mark(),
+        );
         let ledger = replica.ledger();
         let is_first = self.compacted_ms.is_none();
         let compacted_ms = *self.compacted_ms.get_or_insert(now.monotonic_ms);
@@ -196,16 +199,29 @@ impl Compaction {
 
 /// Returns two counts, which change with new control records and new events.
 fn progress(reducer: &Reducer) -> (u64, u64) {
-    (reducer.control_number(), reducer.events_since_mark())
+    (
+        reducer.control_number(),
+        reducer.compaction().events_since_mark(),
+    )
 }
 
 /// Writes the markers of overruled edits, which the next checkpoint must have. Returns whether it has written any.
 fn write_overruled_markers(recorder: &mut Recorder<'_, '_>) -> bool {
-    let ops = recorder.replica.reducer.overruled_marker_ops();
+    let ops = recorder
+        .replica
+        .reducer
+        .removed_records()
+        .overruled_marker_ops();
     let first = ops.iter().take(MARKERS_MAX);
     let markers = Vec::from_iter(first.map(|op| vec![Payload::Tree(op.clone())]));
     // A marker that has no effect must not delay compaction for good.
     !markers.is_empty()
         && recorder.write_plain(markers).is_ok()
-        && recorder.replica.reducer.overruled_marker_ops().len() < ops.len()
+        && recorder
+            .replica
+            .reducer
+            .removed_records()
+            .overruled_marker_ops()
+            .len()
+            < ops.len()
 }

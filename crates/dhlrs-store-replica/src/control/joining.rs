@@ -301,7 +301,7 @@ fn has_passed(replica: &Replica, mark: u64) -> bool {
     let (set, reducer) = (replica.feeds.set(), &replica.reducer);
     let mut grants = set.control().into_iter().flat_map(ControlLog::grants);
     reducer.control_number() >= mark
-        && grants.all(|(feed, _)| set.head(feed).seq >= reducer.marked(feed))
+        && grants.all(|(feed, _)| set.head(feed).seq >= reducer.compaction().marked(feed))
 }
 
 /// Abandons our feed if the compaction point from which the replica started lists another branch of that feed.

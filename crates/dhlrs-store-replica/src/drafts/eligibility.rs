@@ -61,7 +61,7 @@ impl DraftValidator<'_> {
             knowledge.add(&mut self.known, Dot::new(feed, seq - 1));
         }
         let control = draft.events.iter().map(|event| event.control).max();
-        if let Some(marked) = reducer.marked_by(control.unwrap_or(0)) {
+        if let Some(marked) = reducer.compaction().marked_by(control.unwrap_or(0)) {
             self.known.join(marked);
         }
     }
@@ -76,7 +76,11 @@ impl DraftValidator<'_> {
             }
             // Another history has already moved this counter addition to a new share. The duplicate write will be
             // omitted, so it does not block the draft.
-            Payload::Tree(op) if is_moved_add(op) && self.replica.reducer.lowers_share(op) => None,
+            Payload::Tree(op)
+                if is_moved_add(op) && self.replica.reducer.view().lowers_share(op) =>
+            {
+                None
+            }
             Payload::Tree(op) => {
                 let changed = match op {
                     TreeOp::Remove { node, .. } | TreeOp::Clear { node, .. } => {
@@ -126,10 +130,10 @@ impl DraftValidator<'_> {
             }
             // Compaction keeps a removed bag node if it was moved, has a marker, or has received a moved bag node.
             let removes = matches!(op, TreeOp::Remove { .. } | TreeOp::Clear { .. });
-            reducer.home(target.id()).is_none()
+            reducer.view().home(target.id()).is_none()
                 || !removes
                     && !target.is_root()
-                    && reducer.is_gone_but_for_moves(target.id(), is_known)
+                    && reducer.view().is_gone_but_for_moves(target.id(), is_known)
         };
         let is_compacted = event.control < reducer.mark()
             && (is_lost(target) || matches!(op, TreeOp::Move { parent, .. } if is_lost(parent)));

@@ -35,7 +35,7 @@ pub(crate) fn move_adds(replica: &mut Replica) {
         };
         // Without a root key, the drafts are reapplied before the other history has arrived.
         let is_contested = |share| {
-            let siblings = || replica.reducer.siblings(share, &Cell::Scalar);
+            let siblings = || replica.reducer.view().siblings(share, &Cell::Scalar);
             !replica.feeds.is_rooted() || siblings().iter().any(|(write, _)| is_other(write))
         };
         move_in(draft, &mut moves, is_contested);

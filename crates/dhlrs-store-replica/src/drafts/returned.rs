@@ -87,7 +87,7 @@ pub(crate) fn arrived_drafts(drafts: &DraftSet, reducer: &Reducer) -> Vec<DraftI
     for (id, draft) in returned {
         let has_arrived = draft.events.iter().all(|event| match &event.payload {
             Payload::Tree(op) => {
-                reducer.has_result_of(op)
+                reducer.view().has_result_of(op)
                     && !way_up(op.node()).any(|home| changed.contains(&home.id()))
             }
             Payload::Other { kind, bytes } => {
@@ -102,8 +102,9 @@ pub(crate) fn arrived_drafts(drafts: &DraftSet, reducer: &Reducer) -> Vec<DraftI
             continue;
         }
         let ops = draft.events.iter().filter_map(op_of);
-        let changing = ops
-            .filter(|op| !matches!(op, TreeOp::Create { .. }) || reducer.is_gone(op.node().id()));
+        let changing = ops.filter(|op| {
+            !matches!(op, TreeOp::Create { .. }) || reducer.view().is_gone(op.node().id())
+        });
         changed.extend(changing.map(|op| op.node().id()));
     }
     arrived

@@ -48,14 +48,15 @@ impl Unlisted {
             return Vec::new();
         }
         let set = replica.feeds.set();
-        let advances = |feed: &FeedId| set.base(feed).seq > replica.reducer.marked(feed);
+        let advances =
+            |feed: &FeedId| set.base(feed).seq > replica.reducer.compaction().marked(feed);
         let feeds = Vec::from_iter(replica.own.written.keys().copied().filter(advances));
         let take = |feed| Self::take_of_feed(replica, feed, now_ms);
         feeds.into_iter().map(take).collect()
     }
 
     fn take_of_feed(replica: &mut Replica, feed: FeedId, now_ms: u64) -> Self {
-        let listed = Dot::new(feed, replica.reducer.marked(&feed));
+        let listed = Dot::new(feed, replica.reducer.compaction().marked(&feed));
         let base = replica.feeds.set().base(&feed);
         let runs = replica.runs.read_above(&feed, listed.seq);
         let mut events: Vec<_> = runs.flat_map(|(_, events)| events).collect();
@@ -101,10 +102,12 @@ impl Unlisted {
         let transactions = self.transactions.iter();
         let events = transactions.flat_map(|(_, draft)| &draft.events);
         let events = events.map(|event| (event.dot.seq, event)).collect();
-        let divergence = reducer.divergence(self.listed, &events, &self.ids);
-        let stays_removed = |id| self.removed.contains(&id) && reducer.is_gone(id);
+        let divergence = reducer
+            .history()
+            .divergence(self.listed, &events, &self.ids);
+        let stays_removed = |id| self.removed.contains(&id) && reducer.view().is_gone(id);
         let is_moot = |event: &Event| {
-            reducer.is_superseded(event) || node_of(event).is_some_and(stays_removed)
+            reducer.history().is_superseded(event) || node_of(event).is_some_and(stays_removed)
         };
         // The dependencies of dropped transactions pass to the next draft.
         let mut named: Vec<Dep> = Vec::new();
@@ -143,7 +146,7 @@ fn removed_among<'a>(
 ) -> BTreeSet<NodeId> {
     let counting = events.filter(|event| reducer.is_void(&event.dot) == Some(false));
     let nodes = counting.filter_map(node_of);
-    nodes.filter(|id| reducer.is_gone(*id)).collect()
+    nodes.filter(|id| reducer.view().is_gone(*id)).collect()
 }
 
 /// Makes implicit dependencies explicit: adds the events that the author had seen through compaction points. This
@@ -154,7 +157,7 @@ fn add_compacted_deps(reducer: &Reducer, transactions: &mut [(DraftId, Draft)]) 
         if let Some(first) = draft.events.first_mut()
             && control.replace(first.control) != Some(first.control)
         {
-            join_deps(&mut first.deps, reducer.all_seen_by(&first.dot));
+            join_deps(&mut first.deps, reducer.history().all_seen_by(&first.dot));
         }
     }
 }

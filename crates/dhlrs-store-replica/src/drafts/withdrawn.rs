@@ -98,7 +98,7 @@ pub(crate) fn begins_with_copy(feeds: &Feeds, reducer: &Reducer, new: &NewRun) -
     };
     let mut ended = set.feeds_of(author).filter(|feed| set.is_closed(feed));
     ended.any(|feed| {
-        let mut events = reducer.idle_events_of(feed);
+        let mut events = reducer.history().idle_events_of(feed);
         feeds.is_rooted() || events.any(|own| own.event.stamp == first.stamp)
     })
 }

@@ -120,7 +120,9 @@ impl OwnFeeds {
                 false => ends.extend(reducer.heads()),
             }
             // Every later event implicitly depends on the events that the newest compaction point lists.
-            ends.retain(|feed, end| end.seq > self.dep_upto(feed).max(reducer.marked(feed)));
+            ends.retain(|feed, end| {
+                end.seq > self.dep_upto(feed).max(reducer.compaction().marked(feed))
+            });
         }
         if !feeds.is_rooted() && !self.depends_on_all(reducer, transactions) {
             let payloads = transactions.iter().flatten();

@@ -79,7 +79,7 @@ pub(crate) fn spare_shares(reducer: &Reducer, transactions: &mut [Vec<Payload>])
             return false;
         };
         let earlier = tallies.get(&node.id());
-        let lowers = reducer.lowers_share(op)
+        let lowers = reducer.view().lowers_share(op)
             || earlier.is_some_and(|earlier| lowers_share(&label, earlier, value));
         if !lowers {
             tallies.insert(node.id(), value.clone());

@@ -87,7 +87,7 @@ impl Joined {
             .replaced
             .iter()
             .filter_map(|path| bag.stored_node(path));
-        let tops = tops.filter(|top| reducer.merged_nodes(*top).any(is_cleared));
+        let tops = tops.filter(|top| reducer.view().merged_nodes(*top).any(is_cleared));
         tops.map(|top| top.path()).collect()
     }
 }

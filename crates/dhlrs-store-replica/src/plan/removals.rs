@@ -45,12 +45,12 @@ pub(crate) fn begins_rewrite(edits: Edits<'_>) -> bool {
 /// Returns the events that close conflicts of removed records.
 pub(crate) fn settling_events(reducer: &Reducer, extras: &[Extra]) -> Vec<Payload> {
     let mut events = Vec::new();
-    if !reducer.may_have_overruled() {
+    if !reducer.removed_records().may_have_overruled() {
         return events;
     }
     for extra in extras {
         if let Extra::Settle { path, is_all } = extra {
-            let ops = reducer.settling_ops(path, *is_all);
+            let ops = reducer.removed_records().settling_ops(path, *is_all);
             events.extend(ops.into_iter().map(Payload::Tree));
         }
     }

@@ -106,7 +106,7 @@ fn feed_row(replica: &Replica, now: Time, feed: &FeedId, reduced: u64) -> FeedRo
         _ => FeedStanding::Closed,
     };
     let visible_ms = reduced_at(now).saturating_add(STAMP_AHEAD_MS_MAX);
-    let (stamp, mut void) = replica.reducer.reduced_of(feed);
+    let (stamp, mut void) = replica.reducer.history().reduced_of(feed);
     let mut future = 0;
     for stored in replica.reducer.events_of(feed, reduced) {
         match stored.verdict {

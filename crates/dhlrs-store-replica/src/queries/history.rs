@@ -85,10 +85,14 @@ fn siblings<'a>(
         }
     };
     let before = request.before;
-    let writes = replica.reducer.siblings(node.id(), &cell).into_iter();
+    let writes = replica
+        .reducer
+        .view()
+        .siblings(node.id(), &cell)
+        .into_iter();
     let mut writes: Vec<_> = writes.map(|(at, value)| (node.id(), at, value)).collect();
     if cell == Cell::Scalar {
-        writes.extend(replica.reducer.share_writes(node.id()));
+        writes.extend(replica.reducer.view().share_writes(node.id()));
         writes.sort_by_key(|(_, at, _)| *at);
     }
     let writes = writes.into_iter().rev().filter(move |(_, at, _)| {
@@ -100,7 +104,7 @@ fn siblings<'a>(
         stamp: at.stamp,
         following: 0,
         action: action.clone(),
-        path: path_of(bag, replica.reducer.home(id).unwrap_or(node)),
+        path: path_of(bag, replica.reducer.view().home(id).unwrap_or(node)),
         value: Some(value),
         verdict: EventVerdict::Reduced,
     })
@@ -118,7 +122,7 @@ fn home_of(replica: &Replica, bag: &Bag, path: &Path<'_>) -> Option<HomePath> {
             return None;
         };
         let label = dhlrs_bag::Label::new(&label).ok()?;
-        home = replica.reducer.resolve(&home, &label).ok()?;
+        home = replica.reducer.view().resolve(&home, &label).ok()?;
     }
     Some(home)
 }
@@ -128,5 +132,5 @@ pub(super) fn home_by_id(reducer: &Reducer, id: NodeId) -> Option<HomePath> {
     if id == NodeId::ROOT {
         return Some(HomePath::root());
     }
-    reducer.home(id).cloned()
+    reducer.view().home(id).cloned()
 }

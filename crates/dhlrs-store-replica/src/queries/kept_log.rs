@@ -61,10 +61,11 @@ impl KeptLog {
         let Some(start) = start else { return Ok(None) };
         // The events of an offline replica reach the log long after their timestamps.
         let reducer = self.replay(start, END, &mut |reducer, _| {
-            reducer.compacted_upto() <= stamp && !reducer.is_final_upto(stamp)
+            reducer.compacted_upto() <= stamp && !reducer.compaction().is_final_upto(stamp)
         })?;
         Ok(reducer.filter(|reducer| {
-            reducer.is_final_upto(stamp) || reducer.has_reduced_all(&present.compacted_events())
+            reducer.compaction().is_final_upto(stamp)
+                || reducer.has_reduced_all(&present.compacted_events())
         }))
     }
 

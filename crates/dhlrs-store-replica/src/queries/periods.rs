@@ -84,14 +84,14 @@ impl Periods {
                            paths: &PastPaths,
                            among: Option<&VersionVector<FeedId>>| {
             let events: Box<dyn Iterator<Item = _>> = if is_present {
-                Box::new(reducer.copied_log_of(node, before))
+                Box::new(reducer.history().copied_log_of(node, before))
             } else {
-                Box::new(reducer.copied_log_of_removed(node, before))
+                Box::new(reducer.history().copied_log_of_removed(node, before))
             };
             for event in events.filter(|event| among.is_none_or(|among| among.contains(&event.dot)))
             {
                 let (at, dot) = (Logged::of(&event), event.dot);
-                let verdict = if reducer.has_effect(&event) {
+                let verdict = if reducer.history().has_effect(&event) {
                     EventVerdict::Reduced
                 } else {
                     EventVerdict::Void

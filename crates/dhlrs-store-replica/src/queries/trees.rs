@@ -30,7 +30,7 @@ pub(super) fn lane_of(reducer: &Reducer, present: &Tree, read: &Read) -> Option<
     match name.as_str() {
         views::HISTORY_CUT => Some(Lane::History),
         views::CONFLICTS | views::CONFLICT_COUNT => {
-            let is_long = reducer.may_have_overruled()
+            let is_long = reducer.removed_records().may_have_overruled()
                 || !reducer.had_no_conflicts_within(SHORT_READ_ITEMS_MAX)
                     && lists_large_branch(present, read);
             is_long.then_some(Lane::Conflicts)
@@ -119,8 +119,10 @@ fn past(current: &Reducer, state: &State, caller: Caller, stamp: Stamp, read: Re
     let followed = followed.and_then(|node| home_by_id(current, node.id()));
     LongRead::new(move || {
         let branch = labels.and_then(|labels| {
-            let end = reducer.end_of_transaction(stamp);
-            reducer.branch_at(end, &labels, followed.as_ref(), revision.number)
+            let end = reducer.history().end_of_transaction(stamp);
+            reducer
+                .history()
+                .branch_at(end, &labels, followed.as_ref(), revision.number)
         });
         if let Some(bag) = branch {
             let trees = (&*present, bag.snapshot());
@@ -134,7 +136,7 @@ fn past(current: &Reducer, state: &State, caller: Caller, stamp: Stamp, read: Re
             None => (None, "it was compacted, and this replica keeps no history"),
         };
         let reducer = replayed.unwrap_or(reducer);
-        let end = reducer.end_of_transaction(stamp);
+        let end = reducer.history().end_of_transaction(stamp);
         let reducer = reducer.detached();
         let Some(past) = reducer.at(end) else {
             let message = format!("the tree at {stamp} is no longer kept: {why}");
@@ -145,7 +147,7 @@ fn past(current: &Reducer, state: &State, caller: Caller, stamp: Stamp, read: Re
         drop(reducer);
         let past = past.detached();
         let mut bag = Bag::new();
-        past.show(&past.whole_view(), &mut bag, revision.number);
+        past.show(&past.view().whole_view(), &mut bag, revision.number);
         past_pages(&caller, read, (&present, bag.snapshot()), revision).map(Computed::Pages)
     })
 }

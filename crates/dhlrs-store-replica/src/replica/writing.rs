@@ -108,7 +108,7 @@ impl Replica {
         let writer = RunWriter::resume(self.id, feed, RunLimits::default(), end, last);
         self.own.current = Some(OwnFeed::resumed(writer, last));
         let dot = Dot::new(feed, end.seq);
-        let named = self.reducer.seen_by(&dot).into_iter();
+        let named = self.reducer.history().seen_by(&dot).into_iter();
         self.own.deps = named.map(|dep| (dep.dot.feed, dep.dot.seq)).collect();
         self.own.may_miss_deps = true;
     }

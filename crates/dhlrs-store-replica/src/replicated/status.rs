@@ -68,10 +68,10 @@ impl Replicated {
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
-        let live = reducer.live_values(&blob);
+        let live = reducer.view().live_values(&blob);
         named.extend(live.filter_map(|value| hash_of(&value)));
 
-        let overruled = reducer.overruled_hashes();
+        let overruled = reducer.removed_records().overruled_hashes();
         named.extend(overruled.iter().filter_map(|(_, value)| hash_of(value)));
         let mut views = state.config.views.iter_mut();
         let records = views.find(|view| view.name().as_str() == FieldRecords::VIEW);
@@ -85,7 +85,8 @@ impl Replicated {
         );
 
         let feeds = replica.feeds.set().frontier();
-        let idle = feeds.flat_map(|(feed, _)| reducer.idle_events_of(&feed).collect::<Vec<_>>());
+        let idle =
+            feeds.flat_map(|(feed, _)| reducer.history().idle_events_of(&feed).collect::<Vec<_>>());
         let waiting = idle.filter(|stored| stored.verdict == Verdict::Waits);
         let drafts = replica.drafts.events();
         for event in drafts.chain(waiting.map(|stored| stored.event)) {
@@ -197,7 +198,10 @@ fn lost_text_problem(replica: &mut Replica, bag: &Bag) -> Option<Problem> {
 
 fn removal_problems(replica: &Replica) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let mut overruled = replica.reducer.overruled_of(replica.key());
+    let mut overruled = replica
+        .reducer
+        .removed_records()
+        .overruled_of(replica.key());
     if let Some(first) = overruled.next() {
         let count = 1 + overruled.count();
         let message = format!(
@@ -205,7 +209,7 @@ fn removal_problems(replica: &Replica) -> Vec<Problem> {
         );
         problems.push(Problem::new(ProblemKind::EditsOverruled, message));
     }
-    if replica.reducer.has_too_many_overruled() {
+    if replica.reducer.removed_records().has_too_many_overruled() {
         let message = "the table of removed records with open conflicts is full, so this replica refuses to remove records";
         problems.push(Problem::new(ProblemKind::ConflictsFull, message));
     }

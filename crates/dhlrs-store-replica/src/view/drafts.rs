@@ -74,7 +74,11 @@ impl<'a> ReplicaView<'a> {
         let Some(replica) = self.replica() else {
             return Vec::new();
         };
-        let files = replica.reducer.files_of(replica.key(), after).into_iter();
+        let files = replica
+            .reducer
+            .conflicts()
+            .files_of(replica.key(), after)
+            .into_iter();
         Vec::from_iter(files.filter_map(|(stamp, file)| Some((stamp, blob_of(&file)?))))
     }
 

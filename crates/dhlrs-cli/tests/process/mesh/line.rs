@@ -106,7 +106,10 @@ fn two_ends_that_never_meet_are_equal_for_the_bytes_of_their_runs() {
 
     b.stop();
     let middle = opened(&middle.data());
-    let (runs, full) = (middle.replica().run_bytes(), full_run_bytes(&middle).unwrap());
+    let (runs, full) = (
+        middle.replica().run_bytes(),
+        full_run_bytes(&middle).unwrap(),
+    );
     for (end, bytes) in ["a", "c"].into_iter().zip(bytes) {
         let ratio = bytes as f64 / runs as f64;
         println!(
