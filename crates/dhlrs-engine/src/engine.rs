@@ -16,7 +16,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::LinkId;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
-use dhlrs_store::{Authority, Keys, Neighbour, Ruling, Store, StoreError};
+use dhlrs_store::{Authority, Keys, Neighbour, Store, StoreError};
 use dhlrs_wire::access::{Holder, Permit, Principal, StorePrefix};
 use dhlrs_wire::{BlobReply, KnownName, Refusal, Reply};
 
@@ -133,6 +133,7 @@ impl Engine {
             self.watches.next_wake_ms(),
             self.cluster.next_wake_ms(),
             self.stores.next_wake_ms(),
+            #[cfg(feature = "replicated")]
             self.replication.roster.save_ms,
             self.problems_at_ms,
         ];
@@ -181,11 +182,12 @@ impl Engine {
     /// # Errors
     ///
     /// The errors of [`open_store`](Self::open_store).
+    #[cfg(feature = "rules")]
     pub fn open_rules(
         &mut self,
         config: dhlrs_store::Config,
         resolvers: Resolvers,
-        ruling: Ruling,
+        ruling: dhlrs_store::Ruling,
     ) -> Result<(), StoreError> {
         let store = Store::ruled(config, resolvers, ruling)?;
         self.stores.expect_rules();
@@ -291,6 +293,7 @@ impl Engine {
     }
 
     /// Registers the functions of the process with their options. Call it after the stores were added.
+    #[cfg(feature = "rules")]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.stores.know_functions(functions);
     }
@@ -396,6 +399,7 @@ impl Engine {
     }
 
     /// Restores the last [`Output::Roster`] of a previous run. Without this call, the engine never emits that output.
+    #[cfg(feature = "replicated")]
     pub fn recall_roster(&mut self, rows: Vec<dhlrs_wire::KnownReplica>) {
         self.replication.roster.restore(rows);
     }

@@ -42,6 +42,10 @@
 //!
 //! The engine is deterministic. It uses no IO, clock or random source, so the same inputs produce the same outputs.
 
+#![cfg_attr(
+    not(all(feature = "replicated", feature = "rules")),
+    expect(unused, reason = "a kind that is left out uses some of the code")
+)]
 #![expect(
     missing_docs,
     reason = "an inner crate documents only what a name cannot say"
@@ -68,7 +72,9 @@ pub use engine::Engine;
 pub use engine::undelivered::Undelivered;
 pub use peers::relaying::Relaying;
 pub use port::{CallId, Input, Output, ToTopic, Turn, Write};
+#[cfg(feature = "replicated")]
 pub use replication::topic_sync::checkpoints::checkpoint_records;
+#[cfg(feature = "replicated")]
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use requests::dispatch::PROLONGED_MS_MAX;
 pub use requests::pending::PENDING_OF_PEER_MAX;

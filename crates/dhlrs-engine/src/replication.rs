@@ -5,9 +5,12 @@
 
 pub(crate) mod names;
 mod pack;
+#[cfg(feature = "replicated")]
 mod roots;
+#[cfg(feature = "replicated")]
 mod roster;
 pub(crate) mod topic_links;
+#[cfg(feature = "replicated")]
 pub(crate) mod topic_sync;
 mod twins;
 
@@ -26,6 +29,7 @@ use dhlrs_wire::{Message, Problem};
 use crate::peers::Peers;
 use crate::port::{Output, ToTopic};
 use crate::replication::names::KnownNames;
+#[cfg(feature = "replicated")]
 use crate::replication::roster::Roster;
 use crate::replication::topic_links::TopicLinks;
 use crate::replication::twins::Twins;
@@ -56,6 +60,7 @@ pub(crate) struct Replication {
     next_look_ms: u64,
     pub(crate) topics: TopicLinks,
     pub(crate) names: KnownNames,
+    #[cfg(feature = "replicated")]
     pub(crate) roster: Roster,
     pub(crate) twins: Twins,
 }
@@ -94,6 +99,7 @@ impl Replication {
             link.denied_stores.remove(store);
             link.other_roots.remove(store);
         }
+        #[cfg(feature = "replicated")]
         self.roster.forget(now, store);
     }
 
@@ -161,6 +167,7 @@ impl Replication {
         let Some(link) = self.link_ids.remove(peer) else {
             return;
         };
+        #[cfg(feature = "replicated")]
         self.note_contact(router, link);
         let closed = self.links.remove(&link).into_iter();
         for store in closed.flat_map(|closed| closed.introduced_stores) {
@@ -190,6 +197,7 @@ impl Replication {
                 if !bytes.is_empty() {
                     link.send(router, *store_id, Vec::new());
                 }
+                #[cfg(feature = "replicated")]
                 self.compare_roots(router, peer, store_id, is_first);
             }
             return;
@@ -222,20 +230,8 @@ impl Replication {
             // The replica refuses an invalid pack like any invalid message.
             None => router.store_input(&store, received(bytes)),
         }
-        let has_forked = router
-            .stores
-            .get(&store)
-            .is_some_and(|own| own.replica().is_on_other_branch(id))
-            && link.forked_stores.insert(store.clone());
-        if has_forked {
-            router.warn(format!(
-                "store {store}: {}",
-                roster::other_branch(&peer.name)
-            ));
-        }
-        if is_new || has_forked {
-            self.note_contact(router, id);
-        }
+        #[cfg(feature = "replicated")]
+        self.note_gossip(router, id, &store, is_new);
     }
 
     /// Returns the problems that prevent replication with neighbours.
@@ -244,9 +240,13 @@ impl Replication {
             key: peers.key(),
             name: peers.node().clone(),
         };
-        let mut problems = self.fork_problems(now, peers, stores);
-        problems.extend(self.root_problems());
-        problems.extend(roster::grant_problems(&self.roster, peers, stores));
+        let mut problems = Vec::new();
+        #[cfg(feature = "replicated")]
+        {
+            problems.extend(self.fork_problems(now, peers, stores));
+            problems.extend(self.root_problems());
+            problems.extend(roster::grant_problems(&self.roster, peers, stores));
+        }
         problems.extend(self.twin_problems(now, &own, stores));
         problems
     }

@@ -10,6 +10,8 @@ mod bulk;
 mod decisions;
 pub(crate) mod dispatch;
 mod failover;
+#[cfg(feature = "replicated")]
+mod grants;
 mod inbound;
 mod last_request;
 mod new_stores;

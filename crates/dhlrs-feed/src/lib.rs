@@ -34,23 +34,41 @@
 //!
 //! In a store with a root key, the [`ControlLog`] records which authors may write, their quotas, and where feeds end.
 //!
+//! The default feature `sync` has the code that writes, verifies and exchanges runs, and the control log. Without it, the
+//! crate has only ids, events, and the records that logs and messages contain.
+//!
 //! `dhlrs-reducer` computes the tree from the events. No IO, no clock, no random source.
 
+#![cfg_attr(
+    not(feature = "sync"),
+    expect(unused, reason = "the feature `sync` uses some of the code")
+)]
+
+mod close_proof;
 mod control;
 mod event;
 mod fault;
+mod fork_proof;
 mod keyed_hash;
+mod limits;
+mod link;
 mod run;
+#[cfg(feature = "sync")]
 mod set;
+#[cfg(feature = "sync")]
 mod sync;
 
+pub use close_proof::{AuthorClose, CLOSE_PROOF_BYTES_MAX, CloseProof};
 pub use control::ask::Ask;
 pub use control::capability::{Capability, Operations};
 pub use control::error::{ControlError, ControlErrorKind};
 pub use control::fork_proof::{CONTROL_FORK_PROOF_BYTES_MAX, ControlForkProof};
+#[cfg(feature = "sync")]
 pub use control::grants::{Grant, GrantClose};
+#[cfg(feature = "sync")]
 pub use control::image::CONTROL_IMAGE_BYTES_MAX;
-pub use control::log::{CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, ControlLog, RecordOutcome};
+#[cfg(feature = "sync")]
+pub use control::log::{ControlLog, RecordOutcome};
 pub use control::record::{CloseReason, ControlRecord, MARK_FEEDS_MAX};
 pub use control::signed_record::{RecordClaim, SIGNED_RECORD_BYTES_MAX, SignedRecord};
 pub use event::error::{EventError, EventErrorKind, HomePathError, OrderKeyError};
@@ -64,16 +82,22 @@ pub use event::{
     DEPS_MAX, Dep, EVENT_BYTES_MAX, Event, EventDot, EventId, FeedEnd, OTHER_PAYLOAD_BYTES_MAX,
     Payload, TRANSACTION_EVENTS_MAX,
 };
+pub use fork_proof::ForkProof;
+pub use limits::{CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, FeedLimits};
+pub use link::{FeedLinkId, LinkOptions};
 pub use run::error::{RunError, RunErrorKind};
 pub use run::{RUN_BYTES_MAX, RUN_EVENTS_MAX, Run, RunClaim, RunHeader};
-pub use set::close_proof::{AuthorClose, CLOSE_PROOF_BYTES_MAX, CloseProof};
+#[cfg(feature = "sync")]
+pub use set::FEEDS_OF_A_KEY_MAX;
+#[cfg(feature = "sync")]
 pub use set::error::{FeedError, FeedErrorKind};
+#[cfg(feature = "sync")]
 pub use set::feed::FeedState;
-pub use set::fork_proof::ForkProof;
-pub use set::{FEEDS_OF_A_KEY_MAX, FeedLimits};
+#[cfg(feature = "sync")]
 pub use sync::message::{MESSAGE_BYTES_MAX, MESSAGE_BYTES_MIN, MessageError};
-pub use sync::peer::LinkOptions;
-pub use sync::port::{FeedLinkId, ReadTicket, Refusal};
+#[cfg(feature = "sync")]
+pub use sync::port::{ReadTicket, Refusal};
+#[cfg(feature = "sync")]
 pub use sync::topic_replica::{Passed, TopicOutput, TopicRecord, TopicReplica};
 
 // For the other crates of this workspace.
@@ -82,28 +106,40 @@ pub use event::id_map::{IdHasher, IdMap, IdSet};
 #[doc(hidden)]
 pub use fault::Fault;
 #[doc(hidden)]
+pub use run::log_record::{OwnRecord, SealRecord};
+#[cfg(feature = "sync")]
+#[doc(hidden)]
 pub use run::packed_events::{EventPlace, PackedEvents};
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use run::packed_run::PackedRun;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
-pub use run::writer::{
-    NewEvent, OwnRecord, RunLimits, RunWriter, SealRecord, Sealed, Written, WrittenEvents,
-};
+pub use run::writer::{NewEvent, RunLimits, RunWriter, Sealed, Written, WrittenEvents};
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use set::FeedSet;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use set::accepted::{Accepted, Conflict, FeedClosed, FeedCut, NewRun, Outcome};
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use set::branch::bytes_needed;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use set::image::FEED_IMAGE_BYTES_MAX;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use set::mark_base::MARK_BASE_BYTES_MAX;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use sync::anti_entropy::AntiEntropy;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use sync::lag::PeerLag;
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use sync::peer::{ACKNOWLEDGE_MS, RETRY_MS, RETRY_MS_MAX};
+#[cfg(feature = "sync")]
 #[doc(hidden)]
 pub use sync::port::{FeedInput, FeedOutput};

@@ -1,11 +1,17 @@
 //! Runs: successive events of one feed that their author signed together. Replicas store and send a run unchanged.
 
+#[cfg(feature = "sync")]
 pub(crate) mod body;
 pub(crate) mod cursor;
+#[cfg(feature = "sync")]
 pub(crate) mod dictionary;
 pub(crate) mod error;
+pub(crate) mod log_record;
+#[cfg(feature = "sync")]
 pub(crate) mod packed_events;
+#[cfg(feature = "sync")]
 pub(crate) mod packed_run;
+#[cfg(feature = "sync")]
 pub(crate) mod writer;
 
 use dhlrs_clock::{STAMP_WALL_MS_MAX, Stamp};
@@ -14,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::keyed_hash::Context;
 use crate::run::cursor::{Cursor, put_varint};
+#[cfg(feature = "sync")]
 use crate::run::packed_run::decode_events;
 use crate::{Event, EventId, FeedEnd, FeedId, RunError, StoreId, TRANSACTION_EVENTS_MAX};
 
@@ -233,6 +240,7 @@ impl Run {
     /// # Errors
     ///
     /// [`RunError`] when any part of the event batch is invalid. The whole batch is then rejected.
+    #[cfg(feature = "sync")]
     pub fn read(
         store: &StoreId,
         feed: &FeedId,
@@ -252,6 +260,7 @@ impl Run {
     /// # Errors
     ///
     /// The errors of [`Run::read`], except that an invalid signature is not detected.
+    #[cfg(feature = "sync")]
     pub fn read_own(
         store: &StoreId,
         feed: &FeedId,

@@ -3,11 +3,9 @@
 pub(crate) mod accepted;
 pub(crate) mod admission;
 pub(crate) mod branch;
-pub(crate) mod close_proof;
 pub(crate) mod early_runs;
 pub(crate) mod error;
 pub(crate) mod feed;
-pub(crate) mod fork_proof;
 pub(crate) mod frontier;
 pub(crate) mod image;
 pub(crate) mod mark_base;
@@ -23,34 +21,12 @@ use crate::set::feed::{Feed, NOTHING};
 use crate::set::pending_runs::Pending;
 use crate::{
     Accepted, CloseProof, Conflict, ControlLog, Epoch, EventId, FeedClosed, FeedEnd, FeedId,
-    FeedState, ForkProof, NewRun, Outcome, Run, RunClaim, RunErrorKind, RunHeader, StoreId,
+    FeedLimits, FeedState, ForkProof, NewRun, Outcome, Run, RunClaim, RunErrorKind, RunHeader,
+    StoreId,
 };
 
 /// The maximum number of feeds that one author key may start, across all processes, in a store without a root key.
 pub const FEEDS_OF_A_KEY_MAX: usize = 10_000;
-
-/// Limits on the feeds and waiting event batches of a replica.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FeedLimits {
-    /// The maximum number of feeds in a store without a root key. Authors do not start feeds beyond this limit. A
-    /// replica accepts 10 % more from its peers, so that replicas never disagree about which feeds to refuse.
-    pub authors_max: usize,
-    /// The maximum total size in bytes of buffered out-of-order event batches, over all feeds.
-    pub pending_bytes_max: usize,
-    /// The maximum total size in bytes of buffered out-of-order event batches, for one feed.
-    pub pending_feed_bytes_max: usize,
-}
-
-impl Default for FeedLimits {
-    /// 100,000 feeds; 16 MiB of waiting event batches, 1 MiB for one feed.
-    fn default() -> Self {
-        Self {
-            authors_max: 100_000,
-            pending_bytes_max: 16 * 1024 * 1024,
-            pending_feed_bytes_max: 1024 * 1024,
-        }
-    }
-}
 
 /// The feeds of one replica, plus the control log if the store has a root key.
 ///

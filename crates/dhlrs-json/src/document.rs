@@ -2,6 +2,7 @@
 
 mod parts;
 mod printing;
+#[cfg(feature = "replicated")]
 mod settlement;
 
 pub use crate::transaction::{Steps, position_of};
@@ -10,4 +11,5 @@ pub use dhlrs_document::written_hashes;
 pub use dhlrs_document::{RULES, label_of, position_at, sources};
 pub use parts::{Part, write_in_parts};
 pub use printing::{content_json, flat_items, item_members, last_label, record_json, value_json};
+#[cfg(feature = "replicated")]
 pub use settlement::Settlement;

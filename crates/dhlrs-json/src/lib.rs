@@ -9,6 +9,10 @@
 //!
 //! This crate does no IO. `dhlrs-bag` converts trees to and from JSON.
 
+#![cfg_attr(
+    not(feature = "replicated"),
+    expect(unused, reason = "a feature that is left out uses some of the code")
+)]
 #![expect(
     missing_docs,
     clippy::missing_errors_doc,
@@ -16,43 +20,67 @@
 )]
 
 mod attachment;
+#[cfg(feature = "output")]
 mod change_log;
+#[cfg(feature = "replicated")]
 mod conflicts;
+#[cfg(feature = "output")]
 pub mod difference;
 pub mod document;
+#[cfg(feature = "output")]
 mod duration;
+#[cfg(feature = "output")]
 mod error;
+#[cfg(feature = "output")]
 mod listing;
 
+#[cfg(feature = "output")]
 mod names;
+#[cfg(feature = "output")]
 mod outcome;
 pub mod query;
+#[cfg(feature = "output")]
 mod replicas;
+#[cfg(feature = "output")]
 mod roster;
+#[cfg(feature = "output")]
 mod rows;
+#[cfg(feature = "output")]
 mod status;
+#[cfg(feature = "replicated")]
 mod test_documents;
 mod transaction;
 
 pub use attachment::Attachment;
+#[cfg(feature = "replicated")]
 pub use conflicts::FoundConflict;
 pub use dhlrs_document::check_edit;
+#[cfg(feature = "output")]
 pub use error::error_json;
+#[cfg(feature = "output")]
 pub use listing::Listing;
+#[cfg(feature = "output")]
 pub use names::Names;
+#[cfg(feature = "output")]
 pub use replicas::{
-    OtherRoots, draft_json, event_json, feeds_value, hex, standing_value, time_text, welcome_value,
+    OtherRoots, attributed_event_json, draft_json, event_json, feeds_value, hex, moment,
+    moment_or_age, standing_value, time_text, welcome_value,
 };
+#[cfg(feature = "output")]
 pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
-pub use status::{status_value, store_value};
+#[cfg(feature = "output")]
+pub use status::{backlog_value, last_message_age, status_value, store_value};
+#[cfg(feature = "replicated")]
 pub use test_documents::{TestDocuments, TestRecords};
 pub use transaction::{
     TransactionError, amount_from_json, amount_of_float, parse_path, parse_save, sum_from_json,
 };
 
+#[cfg(feature = "output")]
 pub use change_log::{history_bound, logged_change_json, past_point};
+#[cfg(feature = "output")]
 pub use duration::duration;
+#[cfg(feature = "output")]
 pub use outcome::{note_value, notes_member, outcome_json, placed_members, sum_member};
-pub use replicas::{attributed_event_json, moment, moment_or_age};
+#[cfg(feature = "output")]
 pub use roster::roster_value;
-pub use status::{backlog_value, last_message_age};

@@ -19,6 +19,7 @@ pub fn ask_for_more(search: &mut Search) -> impl FnOnce(&mut Searched) -> bool +
 }
 
 /// Returns the members `"count","after","notes","more"` and any `"note_details"`, without braces.
+#[cfg(feature = "output")]
 #[must_use]
 pub fn summary_members(
     count: Option<u64>,

@@ -1,5 +1,6 @@
 //! The text of an access file, and its edits. An edit preserves comments and unrelated lines.
 
+#[cfg(feature = "cluster")]
 mod cluster;
 
 use std::collections::BTreeSet;

@@ -16,18 +16,26 @@
 //! | `principals`, `sign_in` | the principals that match a name; rights that a user lends to a replica |
 //! | `requests` | [`AccessAdmin`], which executes the admin requests about access |
 
+#![cfg_attr(
+    not(all(feature = "cluster", feature = "replicated")),
+    expect(unused, reason = "a feature that is left out uses some of the code")
+)]
+
 mod access_copy;
 mod access_file;
 mod access_source;
 mod access_text;
+#[cfg(feature = "cluster")]
 mod cluster_rights;
 mod file_watch;
+#[cfg(feature = "replicated")]
 mod grants;
 mod notes;
 mod principals;
 mod removals;
 mod requests;
 mod rights;
+#[cfg(feature = "replicated")]
 mod sign_in;
 
 pub use access_copy::restore_access_file;
@@ -35,4 +43,5 @@ pub use access_source::AccessSource;
 pub use file_watch::{FileChange, FileWatch};
 pub use requests::AccessAdmin;
 pub use rights::Rights;
+#[cfg(feature = "replicated")]
 pub use sign_in::{SignIn, SignedIn, end_sign_in, sign_in};

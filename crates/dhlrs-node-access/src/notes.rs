@@ -4,6 +4,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_node_core::{Error, NodeHandle};
 use dhlrs_wire::access::{AccessEdit, Right};
 
+#[cfg(feature = "replicated")]
 use crate::grants::Grants;
 use crate::rights::Rights;
 
@@ -39,6 +40,7 @@ pub(crate) async fn of_edit(
                 );
             }
         }
+        #[cfg(feature = "replicated")]
         for key in text.keys(holder) {
             let lines = Vec::from_iter(text.of_key(key).cloned());
             if let Some(store) = Grants::everywhere(node).revoked_in(key, &lines).await? {

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use crate::access_source::warn_of_lacking_stores;
 use crate::file_watch::FileChange;
+#[cfg(feature = "replicated")]
 use crate::grants::Grants;
 use crate::notes;
 use crate::principals::{principals_named, unmet_lines};
@@ -38,6 +39,7 @@ impl AccessAdmin {
     /// Takes over the rights. For a member of a cluster, also starts the task that keeps its file and the log in step.
     pub fn start(node: NodeHandle, mut rights: Option<Rights>, tasks: &mut Tasks) -> Self {
         match &mut rights {
+            #[cfg(feature = "cluster")]
             Some(Rights::Cluster(member)) => {
                 if let Some(upkeep) = member.start(&node) {
                     tasks.service("the upkeep of the rights", upkeep.run());
@@ -65,8 +67,12 @@ impl AccessAdmin {
             loop {
                 tokio::select! {
                     call = calls.recv(), if self.waiting.len() < ADMIN_CALLS_MAX => match call {
-                        Some(call) if !is_about_stores(&call.request) => self.take(call).await,
-                        other => return other,
+                        Some(call) if is_about_stores(&call.request) => return Some(call),
+                        #[cfg(feature = "cluster")]
+                        Some(call) => self.take(call).await,
+                        #[cfg(not(feature = "cluster"))]
+                        Some(call) => self.serve(call).await,
+                        None => return None,
                     },
                     change = next_change(self.rights.as_mut(), &mut self.reloads) => self.reload(change).await,
                     Some(ended) = self.waiting.join_next() => if let Some(call) = joined(ended).flatten() {
@@ -77,6 +83,7 @@ impl AccessAdmin {
         })
     }
 
+    #[cfg(feature = "cluster")]
     async fn take(&mut self, call: AdminCall) {
         use AdminRequest::{Edit, Invite, List};
 
@@ -132,6 +139,7 @@ impl AccessAdmin {
                     .send_inputs(vec![admin_answer(id, result), Input::Access(file.list())])
                     .await;
             }
+            #[cfg(feature = "cluster")]
             Some(Rights::Cluster(member)) if result.is_ok() => {
                 let spreading = member.spread(node.clone());
                 self.waiting.spawn(async move {
@@ -211,12 +219,14 @@ impl AccessAdmin {
                 let welcome = self.welcome(caller).await?;
                 let lines = self.lines_of(caller)?;
                 let permits = lines.iter().map(|line| &line.permit);
+                #[cfg(feature = "replicated")]
                 Grants::among(&self.node, permits)
                     .note_browser(caller)
                     .await?;
                 welcome
             }
             AdminRequest::Leave => {
+                #[cfg(feature = "replicated")]
                 self.grants().retire(caller).await?;
                 AdminReply::Edited(AccessChange::default())
             }
@@ -236,6 +246,7 @@ impl AccessAdmin {
             places: scopes,
         } = &edit
         {
+            #[cfg(feature = "replicated")]
             self.check_final_removal(holder, scopes).await?;
         }
         let admin = self.name_of(caller)?;
@@ -266,6 +277,7 @@ impl AccessAdmin {
                 notes::of_edit(&self.node.clone(), self.rights()?, caller, &asked).await?;
         }
         if let AccessEdit::Remove { places: scopes, .. } = &asked {
+            #[cfg(feature = "replicated")]
             for key in narrowed {
                 self.trim_grants(key, scopes, &mut change).await?;
             }
@@ -274,6 +286,7 @@ impl AccessAdmin {
     }
 
     /// Refuses a removal that may mean a narrowing, if it would revoke a grant for good.
+    #[cfg(feature = "replicated")]
     async fn check_final_removal(
         &mut self,
         holder: &Holder,
@@ -297,6 +310,7 @@ impl AccessAdmin {
     }
 
     /// Makes the grants of a key follow the removal of these scopes. Empty: all stores.
+    #[cfg(feature = "replicated")]
     async fn trim_grants(
         &mut self,
         key: PublicKey,
@@ -365,6 +379,7 @@ impl AccessAdmin {
         // Any listed key can send this request, so check the invitation before doing disk IO.
         self.rights()?.text().check_invited(invitation)?;
         let offered: Vec<KeyLine> = self.rights()?.text().of_key(invitation).cloned().collect();
+        #[cfg(feature = "replicated")]
         if let Some(store) = self.grants().revoked_in(key, &offered).await? {
             let message = format!(
                 "the key of this data directory is revoked permanently in {store}: join with an empty directory"
@@ -376,9 +391,12 @@ impl AccessAdmin {
             .text()
             .clone()
             .enrol(invitation, key, old_key)?;
-        self.grants().pass_forks(key, &offered).await?;
-        if old_key != key {
-            self.grants().retire(old_key).await?;
+        #[cfg(feature = "replicated")]
+        {
+            self.grants().pass_forks(key, &offered).await?;
+            if old_key != key {
+                self.grants().retire(old_key).await?;
+            }
         }
         self.rights()?
             .edit("the use of an invitation", move |text| {
@@ -386,33 +404,34 @@ impl AccessAdmin {
             })
             .await?;
         // The invitation may have replaced wider rights of this key.
+        #[cfg(feature = "replicated")]
         self.trim_grants(key, &[], &mut AccessChange::default())
-            .await
+            .await?;
+        Ok(())
     }
 
     async fn welcome(&mut self, key: PublicKey) -> Result<AdminReply, Error> {
         let lines = self.lines_of(key)?;
-        if lines.is_empty() {
-            // An unused invitation learns only its name, so that a replica of another name can leave it unused.
-            let name = self
-                .rights()?
-                .text()
-                .of_key(key)
-                .find_map(|line| line.name.clone());
-            if name.is_none() {
-                let message = "the key has no line in the access file";
-                return Err(Refusal::new(RefusalKind::Denied, message).into());
-            }
-            return Ok(AdminReply::Welcome(Welcome {
-                name,
-                stores: Vec::new(),
-                lacks_grant: false,
-            }));
+        #[cfg(feature = "replicated")]
+        if !lines.is_empty() {
+            let grants = Grants::among(&self.node, lines.iter().map(|line| &line.permit));
+            return grants.welcome(key, &lines).await.map(AdminReply::Welcome);
         }
-        Grants::among(&self.node, lines.iter().map(|line| &line.permit))
-            .welcome(key, &lines)
-            .await
-            .map(AdminReply::Welcome)
+        // An unused invitation learns only its name, so that a replica of another name can leave it unused.
+        let name = self
+            .rights()?
+            .text()
+            .of_key(key)
+            .find_map(|line| line.name.clone());
+        if name.is_none() && lines.is_empty() {
+            let message = "the key has no line in the access file";
+            return Err(Refusal::new(RefusalKind::Denied, message).into());
+        }
+        Ok(AdminReply::Welcome(Welcome {
+            name,
+            stores: Vec::new(),
+            lacks_grant: false,
+        }))
     }
 
     /// Returns the name under which an admin appears in log messages.
@@ -425,6 +444,7 @@ impl AccessAdmin {
         Ok(name.map_or_else(|| format!("key {key}"), |name| format!("key {name}")))
     }
 
+    #[cfg(feature = "replicated")]
     fn grants(&self) -> Grants<'_> {
         Grants::everywhere(&self.node)
     }
@@ -445,6 +465,7 @@ impl AccessAdmin {
             let message = format!("{name} has no access file: start it with --access FILE");
             return Err(Refusal::new(RefusalKind::Invalid, message));
         };
+        #[cfg(feature = "cluster")]
         if let Rights::Cluster(member) = rights
             && !member.refresh()
         {

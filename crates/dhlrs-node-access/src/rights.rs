@@ -13,6 +13,7 @@ use dhlrs_wire::access::KeyLine;
 use crate::access_file::AccessFile;
 use crate::access_source::AccessSource;
 use crate::access_text::AccessText;
+#[cfg(feature = "cluster")]
 use crate::cluster_rights::MemberRights;
 
 /// The rights of keys at a node that has an access file.
@@ -21,6 +22,7 @@ pub enum Rights {
     /// The file itself has the rights.
     File(AccessFile),
     /// The log of a cluster has the rights.
+    #[cfg(feature = "cluster")]
     Cluster(MemberRights),
 }
 
@@ -36,7 +38,12 @@ impl Rights {
         data_dir: Option<&Path>,
     ) -> Result<Self, String> {
         match strong {
+            #[cfg(feature = "cluster")]
             Some(store) => MemberRights::open(source, store, data_dir).map(Self::Cluster),
+            #[cfg(not(feature = "cluster"))]
+            Some(store) => Err(format!(
+                "the rights of the strong store {store} need the feature `cluster`"
+            )),
             None => AccessFile::open(source, data_dir).map(Self::File),
         }
     }
@@ -45,6 +52,7 @@ impl Rights {
     pub fn list(&self) -> AccessList {
         match self {
             Self::File(file) => file.list(),
+            #[cfg(feature = "cluster")]
             Self::Cluster(member) => AccessList::stand_in(member.text.lines()),
         }
     }
@@ -52,6 +60,7 @@ impl Rights {
     pub(crate) const fn text(&self) -> &AccessText {
         match self {
             Self::File(file) => &file.text,
+            #[cfg(feature = "cluster")]
             Self::Cluster(member) => &member.text,
         }
     }
@@ -59,6 +68,7 @@ impl Rights {
     pub(crate) fn source(&self) -> &AccessSource {
         match self {
             Self::File(file) => &file.source,
+            #[cfg(feature = "cluster")]
             Self::Cluster(member) => &member.source,
         }
     }
@@ -81,6 +91,7 @@ impl Rights {
     ) -> Result<(T, bool), Error> {
         match self {
             Self::File(file) => Ok(file.edit(author, edit).await?),
+            #[cfg(feature = "cluster")]
             Self::Cluster(member) => member.edit(author, edit).await,
         }
     }

@@ -3,6 +3,7 @@
 pub(crate) mod attributions;
 mod berth;
 pub(crate) mod blobs;
+mod feature;
 pub(crate) mod kept_log;
 pub(crate) mod ledger;
 mod log_worker;
@@ -59,6 +60,9 @@ pub trait DataDirectory: Send + Sync {
     fn supervisor(&self) -> &Supervisor;
     /// Returns the names of the stores in the directory.
     fn stores(&self) -> Result<Vec<String>, StorageError>;
+    /// Returns the feature that the kind of a stored store needs, and changes no file. `None`: each build has the kind.
+    /// Blocks.
+    fn feature_of(&self, store: &str) -> Result<Option<&'static str>, StorageError>;
     /// Deletes the files of a store whose log is closed. Blocks.
     fn remove_store(&self, store: &StoreName) -> Result<(), StorageError>;
     /// The path of the node's identity file.
@@ -248,6 +252,10 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
 
     fn stores(&self) -> Result<Vec<String>, StorageError> {
         self.dir.stores()
+    }
+
+    fn feature_of(&self, store: &str) -> Result<Option<&'static str>, StorageError> {
+        feature::of_store(&self.dir, store)
     }
 
     fn remove_store(&self, store: &StoreName) -> Result<(), StorageError> {

@@ -2,10 +2,13 @@
 
 pub use crate::admin::memory::follow_system_memory;
 pub use crate::admin::replica_options::{ReplicaOptions, SavedReplicaOptions};
+#[cfg(feature = "replicated")]
 pub use crate::admin::store_tasks::{for_each_store, serve_templates};
 pub use crate::admin::stores::RunningStores;
 pub use crate::api::attachments::copy::fetch_and_copy_blob;
+#[cfg(feature = "replicated")]
 pub use crate::api::attachments::fetcher::Fetcher;
+#[cfg(feature = "replicated")]
 pub use crate::api::attachments::offers::Offers;
 pub use crate::api::store_handle::DEFAULT_TIMEOUT;
 pub use crate::api::store_move::new_key;

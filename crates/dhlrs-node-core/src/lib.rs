@@ -24,6 +24,11 @@
 //! | `wiring` | the creation of the driver, with its channels |
 //! | `internal` | the exports for the other crates of the node |
 
+#![cfg_attr(
+    not(all(feature = "replicated", feature = "rules")),
+    expect(unused, reason = "a kind that is left out uses some of the code")
+)]
+
 #[macro_use]
 mod examples;
 
@@ -54,17 +59,20 @@ mod wiring;
 
 pub use api::attachments::attach::{AttachBuilder, AttachTo, Attached, UploadOnly};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
+#[cfg(feature = "replicated")]
 pub use api::attachments::missing::MissingAttachmentsBuilder;
 pub use api::attachments::presence::HasAttachmentBuilder;
 pub use api::attachments::prune::PruneAttachmentsBuilder;
 pub use api::backlogs::{BacklogsBuilder, SourcesBuilder};
 pub use api::change_log::{ChangeLog, ChangeLogBuilder, ChangeLogPages};
+pub use api::checkpoint::CheckpointBuilder;
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]
 pub use api::expiry::TimeToLiveBuilder;
 pub use api::lock::{LockBuilder, StoreLock};
 pub use api::mirror::AcceptSourceBuilder;
 pub use api::node_handle::NodeHandle;
+pub use api::policies::{BoundPolicy, PoliciesBuilder, SetPolicyBuilder};
 #[doc(hidden)]
 pub use api::read::follow::Follower;
 pub use api::read::follow::{Follow, FollowBuilder};
@@ -73,22 +81,27 @@ pub use api::read::local::{LocalLookup, LocalTree};
 pub use api::read::rows::RowStream;
 pub use api::read::watch::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};
 pub use api::read::{GetBuilder, ReadBuilder, Reading};
+#[cfg(feature = "replicated")]
 #[doc(hidden)]
 pub use api::replica::attributions::AttributionsBuilder;
+#[cfg(feature = "replicated")]
+pub use api::replica::conflicts::ConflictsBuilder;
+#[cfg(feature = "replicated")]
 pub use api::replica::control::{ControlBuilder, DecideBuilder};
-pub use api::replica::policies::{
-    BoundPolicy, ConflictsBuilder, FoundConflict, Listing, PoliciesBuilder, SetPolicyBuilder,
-};
+#[cfg(feature = "replicated")]
 #[doc(hidden)]
 pub use api::replica::roster::RosterBuilder;
+#[cfg(feature = "replicated")]
 pub use api::replica::sync::SyncBuilder;
+#[cfg(feature = "replicated")]
 pub use api::replica::sync::outcome::{
     SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced,
 };
+#[cfg(feature = "replicated")]
 pub use api::replica::tokens::{ReachBuilder, TokenBuilder};
+#[cfg(feature = "replicated")]
 pub use api::replica::{
-    ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
-    FeedsBuilder, HistoryBuilder,
+    ApplyDraftsBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, HistoryBuilder,
 };
 #[doc(hidden)]
 pub use api::search::SearchFollower;
@@ -114,6 +127,8 @@ pub use dhlrs_blob::{BlobHash, BlobId};
 pub use dhlrs_expr::FunctionOptions;
 pub use dhlrs_identity::PublicKey;
 pub use dhlrs_json::Attachment;
+#[cfg(feature = "replicated")]
+pub use dhlrs_json::{FoundConflict, Listing};
 #[doc(hidden)]
 pub use dhlrs_link::VERSION as PROTOCOL_VERSION;
 pub use dhlrs_store::{
@@ -133,6 +148,7 @@ pub use mailbox::principals::PrincipalSource;
 pub use mailbox::strong_port::StrongPort;
 #[doc(hidden)]
 pub use mailbox::update_queues::{UpdateQueues, UpdateTurn};
+#[cfg(feature = "rules")]
 #[doc(hidden)]
 pub use mailbox::work::{WorkRequest, WorkerAttempt, WorkerPoll};
 #[doc(hidden)]

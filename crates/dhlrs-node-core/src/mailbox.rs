@@ -11,4 +11,5 @@ pub(crate) mod templates;
 pub(crate) mod turn_times;
 pub(crate) mod turns;
 pub(crate) mod update_queues;
+#[cfg(feature = "rules")]
 pub(crate) mod work;

@@ -1,6 +1,8 @@
 //! Decides which stores a node opens, and with which options.
 
 mod checks;
+#[cfg(feature = "rules")]
+mod rules;
 mod shards;
 mod templates;
 pub(crate) mod topics;
@@ -19,8 +21,7 @@ use crate::disk::DataDirectory;
 use crate::error::NodeError;
 use crate::mailbox::templates::Templates;
 use crate::plan::checks::{
-    check_exact_forwards, check_member, check_retained, check_rules, stores,
-    warn_of_lacking_targets,
+    check_exact_forwards, check_member, check_retained, stores, warn_of_lacking_targets,
 };
 use crate::plan::shards::{spread_forwards, spread_publications};
 use crate::plan::templates::open_templates;
@@ -87,7 +88,8 @@ impl StorePlan {
             .map(DataDirectory::stores)
             .transpose()?
             .unwrap_or_default();
-        check_rules(&mut stores, &stored)?;
+        #[cfg(feature = "rules")]
+        rules::check_rules(&mut stores, &stored)?;
         check_exact_forwards(&stores)?;
         check_retained(&stores, data.is_some())?;
         warn_of_lacking_targets(given.node, &stores);

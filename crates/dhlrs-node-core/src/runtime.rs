@@ -1,5 +1,6 @@
 //! The task that drives the engine, and the tasks that it starts.
 
+#[cfg(feature = "rules")]
 mod desk;
 pub(crate) mod driver;
 pub(crate) mod function_tasks;
@@ -11,4 +12,5 @@ pub(crate) mod resolver_tasks;
 mod stopwatch;
 mod templates;
 pub(crate) mod watchdog;
+#[cfg(feature = "rules")]
 pub(crate) mod work;

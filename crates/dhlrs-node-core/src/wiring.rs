@@ -184,7 +184,9 @@ pub fn wire_driver(
         neighbours: neighbours.clone(),
         resolvers: ResolverTasks::new(parts.resolvers),
         functions: FunctionTasks::new(parts.functions),
+        #[cfg(feature = "rules")]
         desks: BTreeMap::new(),
+        #[cfg(feature = "rules")]
         late_successes: Default::default(),
         worker_functions: parts.worker_functions,
         state: State::new(),
@@ -236,6 +238,7 @@ impl DriverTask {
                     return Err(error);
                 }
             };
+            #[cfg(feature = "rules")]
             driver.engine.know_functions(&functions);
             let running = Self {
                 supervisor: driver.supervisor.clone(),

@@ -26,6 +26,7 @@ mod migrate;
 mod plan;
 mod publishing;
 mod reconciliation;
+#[cfg(feature = "replicated")]
 mod replicating;
 mod runner;
 mod structured;

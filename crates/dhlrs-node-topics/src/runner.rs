@@ -8,7 +8,6 @@ use tracing::{info, warn};
 
 use crate::consuming;
 use crate::publishing;
-use crate::replicating;
 use crate::task::{End, Progress, TopicTask};
 
 impl TopicTask {
@@ -40,7 +39,10 @@ impl TopicTask {
                 TopicUse::Messages | TopicUse::State => {
                     End::Stopped("the URL does not refer to an MQTT broker".to_owned())
                 }
-                TopicUse::Replicas => replicating::run(self, &mut progress).await,
+                #[cfg(feature = "replicated")]
+                TopicUse::Replicas => crate::replicating::run(self, &mut progress).await,
+                #[cfg(not(feature = "replicated"))]
+                TopicUse::Replicas => End::Stopped("the store is not replicated".to_owned()),
             };
             if progress.records > before {
                 backoff.reset();

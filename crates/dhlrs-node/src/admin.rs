@@ -1,16 +1,19 @@
 //! Administration of a running node: added stores, backups, moves, history, and the state of an invited node.
 
+#[cfg(feature = "replicated")]
 pub(crate) mod attributions;
 mod backups;
 pub(crate) mod history;
+#[cfg(feature = "replicated")]
 pub(crate) mod joined;
 pub(crate) mod moves;
+#[cfg(feature = "replicated")]
 pub(crate) mod old_replicas;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_node_access::AccessAdmin;
 use dhlrs_node_core::internal::{
-    AdminCall, Fetcher, ReplicaOptions, RunningStores, SavedReplicaOptions, Tasks, admin_answer,
+    AdminCall, ReplicaOptions, RunningStores, SavedReplicaOptions, Tasks, admin_answer,
 };
 use dhlrs_node_core::{Error, StoreOptions};
 use dhlrs_path::StoreName;
@@ -64,6 +67,7 @@ impl Administration {
 
     async fn execute(&mut self, request: AdminRequest) -> Result<AdminReply, Error> {
         Ok(match request {
+            #[cfg(feature = "replicated")]
             AdminRequest::AddReplica {
                 name,
                 root,
@@ -76,6 +80,11 @@ impl Administration {
                 };
                 let is_new = self.add_replica(name, root, asked).await?;
                 AdminReply::StoreAdded { is_new }
+            }
+            #[cfg(not(feature = "replicated"))]
+            AdminRequest::AddReplica { name, .. } => {
+                let message = crate::features::refusal_of_kind(name.as_str(), "replicated");
+                return Err(Refusal::new(RefusalKind::Unsupported, message).into());
             }
             AdminRequest::SharePrincipals { name } => {
                 self.share_principals(name).await?;
@@ -98,6 +107,7 @@ impl Administration {
 
     /// Returns whether the store is new. An existing store keeps its options, except that fetching of attachments can
     /// be enabled.
+    #[cfg(feature = "replicated")]
     async fn add_replica(
         &mut self,
         name: StoreName,
@@ -132,7 +142,7 @@ impl Administration {
         if asked.fetches_attachments && !before.fetches_attachments {
             self.fetchers.task(
                 "a fetcher of attachments",
-                Fetcher::new(self.stores.node.clone(), name).run(),
+                dhlrs_node_core::internal::Fetcher::new(self.stores.node.clone(), name).run(),
             );
         }
         Ok(is_new)

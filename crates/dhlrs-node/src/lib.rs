@@ -30,46 +30,69 @@
 //! This crate starts and stops a node. It re-exports the handles of `dhlrs-node-core`, which has the runtime. Broker topics
 //! are in `dhlrs-node-topics`, rights in `dhlrs-node-access`, and the default transports in `dhlrs-transport-builtin`.
 //!
+//! The default features are `replicated` and `rules`, for those kinds of store, and `topics`, for the topics of brokers.
+//!
 //! A module uses only the modules before it:
 //!
 //! | module | contains |
 //! |---|---|
+//! | `features` | the refusal of stores and options whose feature this build lacks |
 //! | `admin` | admin requests about stores, backups, moves between stores, history, and the stored state of an invited node |
 //! | `node` | [`Node`], its builder, and startup |
 
+#![cfg_attr(
+    not(all(feature = "replicated", feature = "topics")),
+    expect(unused, reason = "a feature that is left out uses some of the code")
+)]
+
 mod admin;
+mod features;
 mod node;
 
 #[doc(hidden)]
-pub use dhlrs_node_access::{FileChange, FileWatch, SignIn, SignedIn};
+pub use dhlrs_node_access::{FileChange, FileWatch};
+#[cfg(feature = "replicated")]
+#[doc(hidden)]
+pub use dhlrs_node_access::{SignIn, SignedIn};
 pub use dhlrs_node_core::{
-    AcceptSourceBuilder, AppendBuilder, Appended, ApplyDraftsBuilder, AttachBuilder, AttachTo,
-    Attached, Attachment, BacklogsBuilder, BlobHash, BlobId, BoundPolicy, CALLS_MAX, ChangeLog,
-    ChangeLogBuilder, ChangeLogPages, CheckpointBuilder, ConflictsBuilder, ControlBuilder,
-    DEFAULT_TIMEOUT_MS, DecideBuilder, DefinitionError, DefinitionErrorKind, DeriveError,
-    DeriveErrorKind, Derived, DraftsBuilder, DropDraftsBuilder, EmitBuilder, Error, ErrorKind,
-    FeedsBuilder, FetchBuilder, Fetched, Follow, FollowBuilder, FollowedSearch, ForwardMode,
-    FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, GetBuilder,
-    GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder, Hit, HitStream, Hits, Identity, Inputs,
-    IntoPath, IntoSelection, IntoSubscription, Listing, LockBuilder, MissingAttachmentsBuilder,
-    MoveBuilder, MoveToStoreBuilder, NodeError, NodeErrorKind, NodeHandle, PoliciesBuilder,
-    PruneAttachmentsBuilder, PublicKey, RESOLVER_CALLS_MAX, ReachBuilder, ReadBuilder, Reading,
-    RefreshBuilder, Removed, ResolverBuilder, RowStream, SearchBuilder, SetBuilder,
-    SetPolicyBuilder, Setup, SetupKind, SetupPart, SourcesBuilder, StoreGroup, StoreHandle,
-    StoreLimits, StoreLock, StoreOptions, StoreTemplate, SyncBuilder, SyncError, SyncErrorKind,
-    SyncObstacle, SyncProgress, Synced, TokenBuilder, UPDATE_RETRY_MS, UpdateBuilder, UploadOnly,
-    WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent, WriteBuilder,
+    AcceptSourceBuilder, AppendBuilder, Appended, AttachBuilder, AttachTo, Attached, Attachment,
+    BacklogsBuilder, BlobHash, BlobId, BoundPolicy, CALLS_MAX, ChangeLog, ChangeLogBuilder,
+    ChangeLogPages, CheckpointBuilder, DEFAULT_TIMEOUT_MS, DefinitionError, DefinitionErrorKind,
+    DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, FetchBuilder, Fetched, Follow,
+    FollowBuilder, FollowedSearch, ForwardMode, FromValue, FunctionCall, FunctionError,
+    FunctionOptions, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, Hit, HitStream, Hits,
+    Identity, Inputs, IntoPath, IntoSelection, IntoSubscription, LockBuilder, MoveBuilder,
+    MoveToStoreBuilder, NodeError, NodeErrorKind, NodeHandle, PoliciesBuilder,
+    PruneAttachmentsBuilder, PublicKey, RESOLVER_CALLS_MAX, ReadBuilder, Reading, RefreshBuilder,
+    Removed, ResolverBuilder, RowStream, SearchBuilder, SetBuilder, SetPolicyBuilder, Setup,
+    SetupKind, SetupPart, SourcesBuilder, StoreGroup, StoreHandle, StoreLimits, StoreLock,
+    StoreOptions, StoreTemplate, UPDATE_RETRY_MS, UpdateBuilder, UploadOnly, WATCH_CREDIT,
+    WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent, WriteBuilder,
 };
+#[cfg(feature = "replicated")]
+pub use dhlrs_node_core::{
+    ApplyDraftsBuilder, ConflictsBuilder, ControlBuilder, DecideBuilder, DraftsBuilder,
+    DropDraftsBuilder, EmitBuilder, FeedsBuilder, FoundConflict, HistoryBuilder, Listing,
+    MissingAttachmentsBuilder, ReachBuilder, SyncBuilder, SyncError, SyncErrorKind, SyncObstacle,
+    SyncProgress, Synced, TokenBuilder,
+};
+#[cfg(feature = "replicated")]
+#[doc(hidden)]
+pub use dhlrs_node_core::{AttributionsBuilder, RosterBuilder};
 #[doc(hidden)]
 pub use dhlrs_node_core::{
-    AttributionsBuilder, Follower, Linker, LocalLookup, LocalTree, MemoryLimit, OpenSpool,
-    PROTOCOL_VERSION, PrincipalSource, RosterBuilder, SearchFollower, StrongPort, Supervisor,
-    TimeToLiveBuilder, UpdateQueues, UpdateTurn, WorkRequest, WorkerAttempt, WorkerPoll,
-    attribution_source, log_source, reading_keys, resident_bytes, unrepeated, vfs_for_logs,
-    wall_time,
+    Follower, Linker, LocalLookup, LocalTree, MemoryLimit, OpenSpool, PROTOCOL_VERSION,
+    PrincipalSource, SearchFollower, StrongPort, Supervisor, TimeToLiveBuilder, UpdateQueues,
+    UpdateTurn, attribution_source, log_source, reading_keys, resident_bytes, unrepeated,
+    vfs_for_logs, wall_time,
 };
+#[cfg(feature = "rules")]
+#[doc(hidden)]
+pub use dhlrs_node_core::{WorkRequest, WorkerAttempt, WorkerPoll};
 pub use node::Node;
 pub use node::builder::NodeBuilder;
+#[cfg(feature = "replicated")]
 pub use node::joining::join;
+#[cfg(feature = "replicated")]
 #[doc(hidden)]
 pub use node::joining::{join_with, joined_name};

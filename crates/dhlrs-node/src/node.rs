@@ -3,6 +3,7 @@
 mod admission;
 pub(crate) mod builder;
 mod delivery;
+#[cfg(feature = "replicated")]
 pub(crate) mod joining;
 mod start;
 
@@ -10,7 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
-use dhlrs_node_core::internal::{DriverTask, Offers, Shared, Tasks, random_bytes};
+#[cfg(feature = "replicated")]
+use dhlrs_node_core::internal::Offers;
+use dhlrs_node_core::internal::{DriverTask, Shared, Tasks, random_bytes};
 use dhlrs_node_core::{
     DEFAULT_TIMEOUT_MS, Error, ErrorKind, Linker, NodeError, NodeErrorKind, NodeHandle, StoreGroup,
     StoreHandle, StrongPort,
@@ -36,6 +39,7 @@ pub struct Node {
     // Listeners and dialers; they end with the node.
     outside: Tasks,
     linker: Linker,
+    #[cfg(feature = "replicated")]
     offers: Offers,
     /// The ports of the strong stores, until they are taken.
     ports: Vec<StrongPort>,
@@ -74,24 +78,6 @@ impl Node {
             NodeError::caused_by(NodeErrorKind::Config, message, error)
         })?;
         Ok(Self::builder(name).client(true).connect(url))
-    }
-
-    pub(crate) fn new(
-        shared: Arc<Shared>,
-        driver: DriverTask,
-        outside: Tasks,
-        linker: Linker,
-        offers: Offers,
-        ports: Vec<StrongPort>,
-    ) -> Self {
-        Self {
-            shared,
-            driver,
-            outside,
-            linker,
-            offers,
-            ports,
-        }
     }
 
     /// The name of the node.
@@ -282,7 +268,7 @@ impl Node {
     /// and finishes the disk writes in flight. A store with many new changes also writes a checkpoint, which shortens its
     /// next start. Returns when no part of the node runs any more.
     pub async fn shutdown(mut self) {
-        delivery::deliver(&self.shared, &self.offers, !self.listen_urls().is_empty()).await;
+        delivery::deliver(&self).await;
         self.outside.shutdown().await;
         self.driver.shut_down(&self.shared).await;
     }

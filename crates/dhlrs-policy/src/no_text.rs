@@ -2,10 +2,13 @@
 
 use dhlrs_bag::Value;
 
+#[cfg(feature = "merge")]
 use crate::{PolicyError, PolicyErrorKind, ShareLabel, ShareWrite, ShareWriter, Sibling};
 
+#[cfg(feature = "merge")]
 pub(crate) struct TextShares;
 
+#[cfg(feature = "merge")]
 impl TextShares {
     pub(crate) const fn of(_: &[(Option<ShareLabel>, Sibling)]) -> Self {
         Self

@@ -4,6 +4,7 @@
 
 pub mod cluster_layout;
 mod dispatch;
+pub(crate) mod feature;
 pub(crate) mod growth;
 pub(crate) mod native;
 pub(crate) mod restore;
@@ -39,7 +40,7 @@ pub(crate) enum Kind {
     #[cfg(feature = "replicated")]
     Replicated(Box<Replicated>),
     #[cfg(feature = "rules")]
-    Ruled(Native<Ruled>),
+    Ruled(Box<Ruled>),
     Strong(Native<Strong>),
     Mirror(Native<Mirror>),
 }

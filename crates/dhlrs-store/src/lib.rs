@@ -132,6 +132,7 @@ pub use dhlrs_store_rules::{
 };
 pub use dhlrs_store_search::{Cursor as SearchCursor, IndexedField};
 pub use kinds::cluster_layout;
+pub use kinds::feature::{feature_of_chunk, feature_of_record};
 pub use migrate::{old_sessions, records_with_writers};
 pub use past::blob_scan::BlobScan;
 pub use past::branch::{EncodedAnswer, NEIGHBOURS_MAX, PastBranch};

@@ -70,15 +70,12 @@ impl Store {
         mirroring: Mirroring,
     ) -> Result<Self, StoreError> {
         mirroring.check(&config.address())?;
-        let mirroring = Some(mirroring);
-        Self::with(
-            config,
-            resolvers,
-            Setup {
-                mirroring,
-                ..Setup::default()
-            },
-        )
+        let setup = Setup {
+            #[cfg(feature = "rules")]
+            rules: Default::default(),
+            mirroring: Some(mirroring),
+        };
+        Self::with(config, resolvers, setup)
     }
 
     fn with(mut config: Config, resolvers: Resolvers, setup: Setup) -> Result<Self, StoreError> {

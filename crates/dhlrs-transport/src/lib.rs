@@ -41,8 +41,10 @@ mod backoff;
 mod channel;
 mod credentials;
 mod error;
+#[cfg(feature = "memory")]
 mod memory;
 mod messages;
+#[cfg(feature = "pubsub")]
 mod pubsub;
 mod queue;
 mod radio;
@@ -61,6 +63,7 @@ pub use channel::{Channel, Received};
 pub use credentials::{Credentials, ServerCredentials};
 pub use dhlrs_link::Medium;
 pub use error::{TransportError, TransportErrorKind};
+#[cfg(feature = "memory")]
 pub use memory::{
     MEMORY_BACKLOG_MAX, MEMORY_TOPIC_RECORDS_MAX, MemoryBroker, MemoryBus, MemoryChannel,
     MemoryEndpoint, MemoryLink, MemoryOptions, MemoryPubSub,
@@ -71,6 +74,7 @@ pub use messages::{
     MessagePurpose, MessageReceiver, MessageSender, OutgoingMessage, PublishOutcome,
     SubscribeOptions,
 };
+#[cfg(feature = "pubsub")]
 pub use pubsub::{DATAGRAM_BYTES_MAX, Mailbox, PubSub, connect_over, listen_over};
 pub use queue::{
     Delivery, FrameReceiver, FrameSender, QUEUE_BYTES_MAX, QUEUE_FRAMES_MAX, QueueLimits, Queued,

@@ -80,6 +80,9 @@
 //!
 //! | feature | adds |
 //! |---|---|
+//! | `replicated`, `rules` (default) | the kinds of store with these names, and the calls that only they answer |
+//! | `topics` (default) | stores that publish to, consume from, or replicate through the topic of a broker |
+//! | `memory` (default) | a bus and a broker in memory, for tests |
 //! | `websocket`, `tcp` (default) | links over `ws://`, `wss://` and `tcp://` |
 //! | `text` (default) | the merge policy `text` |
 //! | `nats`, `redis`, `kafka`, `kafka-tls` | links and topics over those brokers |
@@ -90,6 +93,8 @@
 //! | `files`, `yaml`, `toml` | import, export, backup and restore; further formats |
 //! | `resolver-io` | resolvers that read files and query servers |
 //! | `time-zones` | names of time zones in rules |
+//!
+//! A node does not start with a store whose feature is off. The error names the store and the feature, and no file changes.
 //!
 //! # Smaller crates
 //!
@@ -108,8 +113,12 @@ pub use dhlrs_files as files;
 pub use dhlrs_http as http;
 #[cfg(feature = "meshlog")]
 pub use dhlrs_meshlog as meshlog;
+#[cfg(feature = "replicated")]
+pub use dhlrs_reducer as reducer;
 #[cfg(feature = "resolver-io")]
 pub use dhlrs_resolver_io as resolver_io;
+#[cfg(feature = "rules")]
+pub use dhlrs_rules as rules;
 #[cfg(feature = "kafka")]
 pub use dhlrs_transport_kafka as kafka;
 #[cfg(feature = "mqtt")]
@@ -125,9 +134,8 @@ pub use dhlrs_transport_tcp as tcp;
 #[cfg(feature = "websocket")]
 pub use dhlrs_transport_websocket as websocket;
 pub use {
-    dhlrs_bag as bag, dhlrs_path as path, dhlrs_policy as policy, dhlrs_reducer as reducer,
-    dhlrs_resolver as resolver, dhlrs_rules as rules, dhlrs_transport as transport,
-    dhlrs_trigger as trigger,
+    dhlrs_bag as bag, dhlrs_path as path, dhlrs_policy as policy, dhlrs_resolver as resolver,
+    dhlrs_transport as transport, dhlrs_trigger as trigger,
 };
 // Programs find the types that they need from these at the top of this crate.
 #[doc(hidden)]
@@ -138,23 +146,29 @@ pub use dhlrs_bag::{
     NodeId, Position, Precondition, ResolverRef, Row, ServerTime, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
+#[cfg(feature = "replicated")]
 pub use dhlrs_json::{TestDocuments, TestRecords};
 pub use dhlrs_node::{
     Appended, Attached, Attachment, BlobHash, BlobId, BoundPolicy, ChangeLog, ChangeLogPages,
     DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived, Error, ErrorKind,
-    Fetched, Follow, FollowedSearch, ForwardMode, FoundConflict, FromValue, FunctionCall,
-    FunctionError, FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath,
-    IntoSelection, IntoSubscription, Listing, Node, NodeBuilder, NodeError, NodeErrorKind,
-    NodeHandle, PublicKey, Reading, Removed, RowStream, Setup, SetupKind, SetupPart, StoreGroup,
-    StoreHandle, StoreLimits, StoreLock, StoreOptions, StoreTemplate, SyncError, SyncErrorKind,
-    SyncObstacle, SyncProgress, Synced, Watch, WatchEvent, join,
+    Fetched, Follow, FollowedSearch, ForwardMode, FromValue, FunctionCall, FunctionError,
+    FunctionOptions, Hit, HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection,
+    IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey, Reading,
+    Removed, RowStream, Setup, SetupKind, SetupPart, StoreGroup, StoreHandle, StoreLimits,
+    StoreLock, StoreOptions, StoreTemplate, Watch, WatchEvent,
 };
 #[doc(hidden)]
+pub use dhlrs_node::{FileChange, FileWatch, Follower, MemoryLimit, PROTOCOL_VERSION};
+#[cfg(feature = "replicated")]
 pub use dhlrs_node::{
-    FileChange, FileWatch, Follower, MemoryLimit, PROTOCOL_VERSION, join_with, joined_name,
+    FoundConflict, Listing, SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced, join,
 };
+#[cfg(feature = "replicated")]
+#[doc(hidden)]
+pub use dhlrs_node::{join_with, joined_name};
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;
+#[cfg(feature = "replicated")]
 pub use dhlrs_reducer::{ConflictKind, RemovedRecord, TestReplica};
 pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};

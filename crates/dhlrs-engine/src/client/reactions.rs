@@ -98,6 +98,7 @@ fn add_guards(
         number,
     };
     let intent = &mut write.intent;
+    #[cfg(feature = "rules")]
     intent
         .extras
         .extend(stores.get(rules).and_then(Store::rules_fence));

@@ -198,11 +198,13 @@ impl Step<'_> {
             if let (Some((_, store)), Some(publication)) = (store, publication) {
                 status.waiting = store.unpublished_revisions(*publication);
             }
-            let lag = store.and_then(|(name, store)| {
-                let (link, _) = self.replication.topics.of_store(name).next()?;
-                store.replica().events_apart(link)
-            });
-            status.waiting = status.waiting.max(lag.unwrap_or(0));
+            #[cfg(feature = "replicated")]
+            if let Some((name, store)) = store
+                && let Some((link, _)) = self.replication.topics.of_store(name).next()
+                && let Some(lag) = store.replica().events_apart(link)
+            {
+                status.waiting = status.waiting.max(lag);
+            }
             status
         })
     }
@@ -262,14 +264,17 @@ impl Step<'_> {
             let mut status = self.reports.status_of(store);
             if is_detailed {
                 status.indexes = store.indexes();
-                let delaying = store
-                    .replica()
-                    .delaying_compaction()
-                    .into_iter()
-                    .take(DELAYING_NAMES_MAX);
-                status.delaying_compaction = delaying
-                    .map(|key| self.replication.names.name_of(key))
-                    .collect();
+                #[cfg(feature = "replicated")]
+                {
+                    let delaying = store
+                        .replica()
+                        .delaying_compaction()
+                        .into_iter()
+                        .take(DELAYING_NAMES_MAX);
+                    status.delaying_compaction = delaying
+                        .map(|key| self.replication.names.name_of(key))
+                        .collect();
+                }
                 if status.phase != PartPhase::Starting {
                     status.backlogs = store.backlogs(self.router.now);
                     status.sources = store.sources(self.router.now, |node| {

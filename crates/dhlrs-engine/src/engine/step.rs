@@ -146,6 +146,7 @@ impl Step<'_> {
                 }
             }
             Input::Close => {
+                #[cfg(feature = "replicated")]
                 self.replication.save_roster(router, u64::MAX);
                 self.writer.close_idle_sessions(router);
             }
@@ -208,6 +209,7 @@ impl Step<'_> {
                         self.remote_reads.answered(router, &store, flight, answer)
                     }
                     Requester::Download(query) => self.blobs.answered(router, *query, answer),
+                    #[cfg(feature = "replicated")]
                     Requester::Root(theirs) => {
                         self.replication.root_answered(router, &theirs, answer)
                     }
@@ -242,9 +244,12 @@ impl Step<'_> {
                 Ok(Reply::Status(Box::new(self.status(id, is_detailed))))
             }
             Request::Names { keys } => Ok(Reply::Names(self.replication.names.of_keys(keys))),
+            #[cfg(feature = "replicated")]
             Request::Roster(store) => Ok(Reply::Roster(
                 self.replication.known_replicas(&self.router, &store),
             )),
+            #[cfg(not(feature = "replicated"))]
+            Request::Roster(_) => Ok(Reply::Roster(Vec::new())),
             Request::Stores(wanted) => {
                 let matching = self.router.stores.iter().filter(|(name, _)| {
                     wanted.prefix.matches(name.as_str()) && Some(*name) > wanted.after.as_ref()
@@ -399,6 +404,7 @@ impl Step<'_> {
         }
         self.replication.look_at_slow_links(&mut self.router);
         let now_ms = self.router.now.monotonic_ms;
+        #[cfg(feature = "replicated")]
         self.replication.save_roster(&mut self.router, now_ms);
         // Tick the stores before expiring requests, because a request's answer may be ready.
         self.router.stores.tick(self.router.now);

@@ -53,8 +53,10 @@ impl Engine {
             if store.has_unpublished_changes() {
                 add(format!("the last changes of the store {name}"), true, false);
             }
-            let owes_events = store.replica().owes_events();
-            if owes_events || store.replica().has_unconfirmed_writes() {
+            #[cfg(feature = "replicated")]
+            if let owes_events = store.replica().owes_events()
+                && (owes_events || store.replica().has_unconfirmed_writes())
+            {
                 add(
                     format!("the last writes to the replica {name}"),
                     owes_events,

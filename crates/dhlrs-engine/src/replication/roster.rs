@@ -133,6 +133,30 @@ impl Replication {
         rows.take(ROSTER_ROWS_MAX).collect()
     }
 
+    /// Records a contact after a neighbour's first gossip about a store, or after gossip that shows a fork.
+    pub(super) fn note_gossip(
+        &mut self,
+        router: &mut Router<'_>,
+        id: FeedLinkId,
+        store: &StoreName,
+        is_first: bool,
+    ) {
+        let Some(link) = self.links.get_mut(&id) else {
+            return;
+        };
+        let has_forked = router
+            .stores
+            .get(store)
+            .is_some_and(|own| own.replica().is_on_other_branch(id))
+            && link.forked_stores.insert(store.clone());
+        if has_forked {
+            router.warn(format!("store {store}: {}", other_branch(&link.peer.name)));
+        }
+        if is_first || has_forked {
+            self.note_contact(router, id);
+        }
+    }
+
     /// Records a contact with the replicas on a link that has opened or closed.
     pub(super) fn note_contact(&mut self, router: &mut Router<'_>, link: FeedLinkId) {
         if self.refresh_link(router.now, router.stores, link) {
@@ -236,7 +260,7 @@ impl Replication {
     }
 }
 
-pub(super) fn other_branch(node: &dhlrs_path::NodeName) -> String {
+fn other_branch(node: &dhlrs_path::NodeName) -> String {
     format!(
         "nothing is exchanged with {node}, because its control log has forked from this replica's control log"
     )

@@ -82,6 +82,7 @@ impl Replication {
         let mut problems = Vec::from_iter(twins.map(|peer| problem(twins_of(peer))));
         // Twins with different names both keep their links. But the root-key node grants each key only one feed at a
         // time.
+        #[cfg(feature = "replicated")]
         for (store, _) in stores
             .iter()
             .filter(|(_, store)| store.replica().control_log().is_some())

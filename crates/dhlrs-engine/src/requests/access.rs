@@ -1,9 +1,8 @@
 //! Access checks on neighbours' requests, applied before this process executes or relays a request.
 
-use dhlrs_feed::Capability;
 use dhlrs_link::Peer;
 use dhlrs_store::Authority;
-use dhlrs_wire::access::{AdminRequest, Right, writable_paths};
+use dhlrs_wire::access::{AdminRequest, Right};
 use dhlrs_wire::{
     HOPS_MAX, ReadTree, RecordMove, Refusal, RefusalKind, Request, RequestEffect, View,
     WritePurpose,
@@ -80,12 +79,14 @@ impl Router<'_> {
             sight: Some(sight), ..
         } = &request.origin
         {
-            if let Err(what) = sight
+            match sight
                 .limit
                 .check(&request.body, request.store.as_ref(), ends_here)
-                && !(ends_here && self.is_upload_of_granted_copy(peer, request))
             {
-                return Err(denied(&what));
+                Ok(()) => {}
+                #[cfg(feature = "replicated")]
+                Err(_) if ends_here && self.is_upload_of_granted_copy(peer, request) => {}
+                Err(what) => return Err(denied(&what)),
             }
             if let Some(store) = &request.store {
                 let ruled = self.stores.iter().filter(|(_, store)| store.has_rules());
@@ -120,16 +121,8 @@ impl Router<'_> {
         for name in [&moving.from, &moving.to] {
             let writable = principal.scope(Right::Write, true);
             writable.check(name, std::slice::from_ref(&moving.path))?;
-            if let Some(store) = self.stores.get(name)
-                && store.replica().control_log().is_some()
-                && (store.replica().is_revoked(&peer.key)
-                    || !principal.is_admin()
-                        && store.replica().grant_of(&peer.key) != Some(Capability::default()))
-            {
-                return Err(format!(
-                    "move a record of {name}: that needs a grant without restrictions"
-                ));
-            }
+            #[cfg(feature = "replicated")]
+            self.check_grant_of_mover(peer, name)?;
         }
         Ok(())
     }
@@ -150,21 +143,6 @@ impl Router<'_> {
             body => is_for_any_replica(body),
         };
         is_replica && is_sync && self.answers_to(&request.target)
-    }
-
-    /// Whether the request is an attachment upload from a granted replica. A replica whose events are accepted also
-    /// sends the attachments that those events reference.
-    fn is_upload_of_granted_copy(&self, peer: &Peer, request: &NewRequest) -> bool {
-        let (RequestEffect::Uploads, Some(name)) = (request.body.facts().effect, &request.store)
-        else {
-            return false;
-        };
-        let paths = writable_paths(self.peers.trust(peer).principal.permits(), name);
-        self.peers.has_store(peer, Right::Read, name)
-            && self
-                .stores
-                .get(name)
-                .is_some_and(|store| store.replica().is_granted_within(&peer.key, &paths))
     }
 
     /// Checks the route of a request, and adds the neighbour to the senders that need a grant.
@@ -189,65 +167,14 @@ impl Router<'_> {
         {
             request.senders.push(peer.key);
         }
-        self.check_grants(peer, request)
-    }
-
-    /// Checks the grants of a request's senders, if its store has a root key.
-    pub(super) fn check_grants(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
-        use RequestEffect::{OpensSession, Writes};
-
-        let (node, ends_here) = (self.node(), self.answers_to(&request.target));
-        let effect = request.body.facts().effect;
-        let Some(kind) = refusal_without_grant(effect) else {
-            return Ok(());
-        };
-        let Some(name) = &request.store else {
-            return Ok(());
-        };
-        let Some(store) = self
-            .stores
-            .get(name)
-            .filter(|store| store.replica().control_log().is_some())
-        else {
-            return Ok(());
-        };
-        // A request has no store id, so a store of the same name elsewhere is treated as a replica.
-        if store.replica().is_revoked(&peer.key) {
-            // The store permanently refuses the neighbour's own writes. Writes that the neighbour relays may find
-            // another route.
-            if matches!(effect, OpensSession | Writes) && ends_here && request.is_of_neighbour {
-                return Ok(());
-            }
-            let message = format!(
-                "the root key of {name} has revoked {}: {node} accepts no write to that store from or through it",
-                peer.name
-            );
-            return Err(Refusal::new(kind, message));
-        }
-        for key in request.senders.iter().filter(|_| ends_here) {
-            let message = match store
-                .replica()
-                .grant_of(key)
-                .filter(|grant| !grant.is_empty())
-            {
-                // The store enforces the restrictions of the neighbour's grant only.
-                Some(grant) if *key == peer.key || grant == Capability::default() => continue,
-                Some(_) => format!(
-                    "the grant of {key} is restricted, so its writes to {name} cannot be relayed: link it with {node}"
-                ),
-                None => format!(
-                    "{node} knows no grant of {key}, which has sent or relayed this write: run `dhlrs grant '//{name}' {key}` \
-                     at the node with the root key, and then `dhlrs evict` if the key keeps no replica"
-                ),
-            };
-            return Err(Refusal::new(kind, message));
-        }
+        #[cfg(feature = "replicated")]
+        self.check_grants(peer, request)?;
         Ok(())
     }
 }
 
 /// `None`: a request with this effect needs no grant.
-const fn refusal_without_grant(effect: RequestEffect) -> Option<RefusalKind> {
+pub(super) const fn refusal_without_grant(effect: RequestEffect) -> Option<RefusalKind> {
     use RequestEffect::{
         ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
     };

@@ -55,10 +55,11 @@ impl Router<'_> {
     pub(crate) fn store_created(&mut self, name: &StoreName, result: &Result<(), Refusal>) {
         for request in self.requests.new_stores.remove(name).unwrap_or_default() {
             // Without the store, the grants of a neighbour could not be checked.
-            let checked = result.clone().and_then(|()| match &request.origin {
-                Origin::Link { peer, .. } => self.check_grants(peer, &request),
-                _ => Ok(()),
-            });
+            let checked = match (result, &request.origin) {
+                #[cfg(feature = "replicated")]
+                (Ok(()), Origin::Link { peer, .. }) => self.check_grants(peer, &request),
+                _ => result.clone(),
+            };
             match checked {
                 Ok(()) => self.execute(request, false),
                 Err(refusal) => self.answer(request.origin, Err(refusal)),

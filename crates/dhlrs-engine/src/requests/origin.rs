@@ -49,6 +49,7 @@ pub(crate) enum Requester {
     },
     Download(Box<BlobQuery>),
     /// A request for the root key of a neighbour's store.
+    #[cfg(feature = "replicated")]
     Root(StoreAddress),
 }
 

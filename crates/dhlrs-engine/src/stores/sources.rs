@@ -40,6 +40,7 @@ impl Stores {
     }
 
     /// Registers the functions of the process with their options. Call it after the stores were added.
+    #[cfg(feature = "rules")]
     pub(crate) fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         for store in self.iter_mut() {
             store.know_functions(functions);
@@ -98,13 +99,16 @@ impl Stores {
             let followers = self.followers(&name);
             let revision = self.get(&name).map_or(0, |store| store.revision().number);
             let mut readers = followers.iter().filter_map(|reader| self.get(reader));
-            let is_processed = self.awaited.is_empty()
-                && readers.all(|reader| reader.has_processed(&name, revision));
+            let is_processed = self.awaited.is_empty();
+            #[cfg(feature = "rules")]
+            let is_processed =
+                is_processed && readers.all(|reader| reader.has_processed(&name, revision));
             if self
                 .get_mut(&name)
                 .is_some_and(|store| store.prepare_stop(is_processed))
             {
                 waits = true;
+                #[cfg(feature = "rules")]
                 for reader in &followers {
                     self.get_mut(reader)
                         .into_iter()
@@ -133,6 +137,7 @@ impl Stores {
     pub(crate) fn pass_to_readers(&mut self, now: Time, source: &Source) {
         let catch_up = self.get(&source.store).map(Store::catch_up);
         for reader in self.followers(&source.store) {
+            #[cfg(feature = "rules")]
             if let (Some(store), Some(catch_up)) = (self.get_mut(&reader), catch_up) {
                 store.note_catch_up(&source.store, catch_up);
             }
@@ -154,6 +159,7 @@ impl Stores {
     /// Notifies all rules whether this member leads a strong store.
     pub(crate) fn note_role(&mut self, now: Time, strong: &StoreName) {
         let role = self.role(strong).cloned().unwrap_or(Role::Follows(None));
+        #[cfg(feature = "rules")]
         for store in self.iter_mut() {
             store.note_role(strong, role.clone());
         }

@@ -4,8 +4,10 @@
 use dhlrs_identity::{Domain, PublicKey, Signature, Signer, Verifier};
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "sync")]
+use crate::ControlLog;
 use crate::control::error::Breach;
-use crate::{ControlError, ControlLog, Fault, FeedId, StoreId};
+use crate::{ControlError, Fault, FeedId, StoreId};
 
 const ASK: Domain = Domain::new("dhlrs 1 control ask");
 
@@ -41,6 +43,7 @@ impl Ask {
     }
 }
 
+#[cfg(feature = "sync")]
 impl ControlLog {
     /// Signs a new feed request, which replaces the signer's previous request. The nonce must be random and non-zero.
     /// The caller must persist the request before sending it, because the author accepts only an Open record that

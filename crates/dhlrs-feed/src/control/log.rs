@@ -6,14 +6,9 @@ use dhlrs_identity::{PublicKey, Signer, Verifier};
 
 use crate::control::grants::Grants;
 use crate::{
-    Ask, ControlError, ControlForkProof, ControlRecord, EventId, FeedId, Grant, RecordClaim,
-    SignedRecord, StoreId,
+    Ask, CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, ControlError, ControlForkProof, ControlRecord,
+    EventId, FeedId, Grant, RecordClaim, SignedRecord, StoreId,
 };
-
-/// The maximum number of records of a control log.
-pub const CONTROL_RECORDS_MAX: u64 = 1 << 20;
-/// The maximum number of feeds that a control log opens, closed feeds included.
-pub const CONTROL_FEEDS_MAX: usize = 65_536;
 
 /// The chain of control records that the root-key node signs and every replica follows.
 ///

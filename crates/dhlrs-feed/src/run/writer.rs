@@ -1,15 +1,14 @@
 //! The writer of this replica's feed: it logs events one by one, and signs them together in batches.
 
 use dhlrs_clock::{Dot, Stamp, Time};
-use dhlrs_identity::{Signature, Signer};
-use serde::{Deserialize, Serialize};
+use dhlrs_identity::Signer;
 use smallvec::SmallVec;
 
 use crate::run::cursor::Cursor;
 use crate::run::dictionary::{Dictionary, Watermark};
 use crate::{
-    Dep, Event, EventId, Fault, FeedEnd, FeedId, PackedRun, Payload, RUN_BYTES_MAX, RUN_EVENTS_MAX,
-    Run, RunClaim, RunError, RunHeader, StoreId,
+    Dep, Event, EventId, Fault, FeedEnd, FeedId, OwnRecord, PackedRun, Payload, RUN_BYTES_MAX,
+    RUN_EVENTS_MAX, Run, RunClaim, RunError, RunHeader, SealRecord, StoreId,
 };
 
 /// The limits at which an author ends an event batch and signs it.
@@ -47,53 +46,6 @@ pub struct NewEvent {
     pub deps: Vec<Dep>,
     /// The change.
     pub payload: Payload,
-}
-
-/// The log record of one transaction. The caller must persist the record before acknowledging the transaction.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct OwnRecord {
-    first: u64,
-    count: u16,
-    /// Set if this transaction starts a new event batch. Contains the batch's wall-clock time in ms, then the sequence
-    /// number and id of the control record that the batch refers to.
-    opens: Option<(u64, u64, EventId)>,
-    last: EventId,
-    #[serde(
-        serialize_with = "dhlrs_codec::as_bytes",
-        deserialize_with = "dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>"
-    )]
-    bodies: Vec<u8>,
-}
-
-impl OwnRecord {
-    /// Whether an event batch begins with this transaction.
-    #[must_use]
-    pub const fn begins_run(&self) -> bool {
-        self.opens.is_some()
-    }
-
-    /// Returns the number of events in the feed before this transaction.
-    #[must_use]
-    pub const fn before(&self) -> u64 {
-        self.first.saturating_sub(1)
-    }
-
-    /// The end of the feed after this transaction.
-    #[must_use]
-    pub const fn end(&self) -> FeedEnd {
-        FeedEnd {
-            seq: self.before().saturating_add(self.count as u64),
-            id: self.last,
-        }
-    }
-}
-
-/// The log record of a batch's signature, which covers the events logged since the previous batch. The caller must
-/// persist the record before sending the batch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct SealRecord {
-    header: RunHeader,
-    signature: Signature,
 }
 
 /// A signed event batch, and the record to log before the batch is sent.

@@ -4,37 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_clock::Time;
 
-use crate::FeedId;
 use crate::set::frontier::FeedTag;
 use crate::sync::message::MESSAGE_BYTES_MIN;
 use crate::sync::message_parts::{Incoming, Outgoing};
 use crate::sync::peer_control::PeerControl;
 use crate::sync::send_queue::SendQueue;
-
-/// The limits of a link to a peer.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LinkOptions {
-    /// The maximum size in bytes of one message; at least [`MESSAGE_BYTES_MIN`](crate::MESSAGE_BYTES_MIN).
-    pub message_bytes_max: usize,
-    /// The maximum number of bytes to send in a second; `None`: no limit.
-    pub bytes_per_s: Option<u64>,
-    /// The maximum number of bytes of event batches in flight at once.
-    pub window_bytes_max: usize,
-    /// Whether messages arrive in the order in which they were sent, if they arrive.
-    pub is_ordered: bool,
-}
-
-impl Default for LinkOptions {
-    /// Messages of 64 KiB, in order; any number of bytes a second; 256 KiB in flight.
-    fn default() -> Self {
-        Self {
-            message_bytes_max: 64 * 1024,
-            bytes_per_s: None,
-            window_bytes_max: 256 * 1024,
-            is_ordered: true,
-        }
-    }
-}
+use crate::{FeedId, LinkOptions};
 
 /// Time in ms after which a silent peer is asked for its state again. The delay doubles with each retry.
 pub const RETRY_MS: u64 = 1_000;

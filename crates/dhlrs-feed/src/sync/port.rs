@@ -1,15 +1,10 @@
 //! Inputs and outputs of the exchange of feeds, [`AntiEntropy`](crate::AntiEntropy).
 
 use crate::sync::message::MessageError;
-use crate::sync::peer::LinkOptions;
 use crate::{
     Ask, AuthorClose, CloseProof, ControlError, ControlForkProof, FeedClosed, FeedCut, FeedEnd,
-    FeedError, FeedId, NewRun, Run, SignedRecord,
+    FeedError, FeedId, FeedLinkId, LinkOptions, NewRun, Run, SignedRecord,
 };
-
-/// Identifies a link to a peer. The caller chooses the number.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct FeedLinkId(pub u64);
 
 /// Identifies a read that `FeedOutput::Read` has requested.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -94,11 +94,11 @@ impl RunningStores {
         let wanted = name.clone();
         let found = shared.with_engine(move |engine| {
             engine.store(&wanted).map(|store| {
-                (
-                    store.is_open(),
-                    store.status().authority,
-                    store.replica().control_log().map(|log| *log.root()),
-                )
+                #[cfg(feature = "replicated")]
+                let root = store.replica().control_log().map(|log| *log.root());
+                #[cfg(not(feature = "replicated"))]
+                let root = None;
+                (store.is_open(), store.status().authority, root)
             })
         });
         let (refused, what) = match found.await? {

@@ -173,6 +173,7 @@ impl NodeHandle {
 
     /// Returns the peers whose store of this name has a different root key, each with that root key (`None` if the
     /// store has no root key). Peers that do not answer in time are omitted.
+    #[cfg(feature = "replicated")]
     pub async fn other_roots(
         &self,
         store: &StoreName,
@@ -292,6 +293,7 @@ impl NodeHandle {
 
     /// Returns the status of a local replica without rows, and with zeros for the state hash. `None`: the store is not
     /// an open replica.
+    #[cfg(feature = "replicated")]
     #[doc(hidden)]
     pub async fn replica_totals(&self, store: StoreName) -> Option<FeedsStatus> {
         let totals = self

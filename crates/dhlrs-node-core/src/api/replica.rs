@@ -1,8 +1,8 @@
 //! The requests that only a replicated store answers.
 
 pub(crate) mod attributions;
+pub(crate) mod conflicts;
 pub(crate) mod control;
-pub(crate) mod policies;
 pub(crate) mod roster;
 pub(crate) mod sync;
 pub(crate) mod tokens;
@@ -77,13 +77,6 @@ impl StoreHandle {
     /// Discards the drafts, and returns their number.
     pub fn drop_drafts(&self) -> DropDraftsBuilder {
         DropDraftsBuilder {
-            options: RequestOptions::of(self),
-        }
-    }
-
-    /// Writes a checkpoint now, so that the next start reads less of the log.
-    pub fn checkpoint(&self) -> CheckpointBuilder {
-        CheckpointBuilder {
             options: RequestOptions::of(self),
         }
     }
@@ -274,20 +267,6 @@ impl DropDraftsBuilder {
                 Drafts::Dropped { drafts } => Ok(drafts),
                 _ => Err(Error::unexpected()),
             },
-            _ => Err(Error::unexpected()),
-        }
-    }
-}
-
-request_builder! {
-    /// A pending request for a checkpoint.
-    CheckpointBuilder {} -> ()
-}
-
-impl CheckpointBuilder {
-    async fn ask(self) -> Result<(), Error> {
-        match self.options.send(Request::Checkpoint).await? {
-            Reply::Done => Ok(()),
             _ => Err(Error::unexpected()),
         }
     }

@@ -3,25 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_wire::access::{Principal, StorePrefix};
-use dhlrs_wire::{
-    Refusal, RefusalKind, Reply, Request, STORES_PAGE_MAX, StoreRevision, StoresWanted,
-};
-use futures_util::{StreamExt, stream};
+use dhlrs_wire::{Reply, Request, STORES_PAGE_MAX, StoreRevision, StoresWanted};
 
-use crate::api::conversions::IntoPath;
 use crate::api::node_handle::NodeHandle;
-use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
+use crate::api::store_handle::StoreHandle;
 use crate::clock::ms;
 use crate::error::Error;
 use crate::mailbox::shared::Shared;
 
 /// The maximum number of stores that one call asks at a time.
 pub(crate) const STORES_AT_ONCE_MAX: usize = 16;
-/// The maximum number of conflicts in the listing of a group.
-const CONFLICTS_MAX: usize = 100_000;
 
 /// All stores of one node whose names have a prefix, such as `tech-*`. `Node::stores` returns it.
 /// Cheap to clone.
@@ -56,46 +49,6 @@ impl NodeHandle {
 }
 
 impl StoreGroup {
-    /// Lists the [conflicts](StoreHandle::conflicts) at and below a path of each replicated store, in the order of the
-    /// stores' names. Each conflict has its [`store`](FoundConflict::store).
-    ///
-    /// # Errors
-    ///
-    /// The errors of one store, and `TooLarge` beyond 100,000 conflicts.
-    pub async fn conflicts(&self, path: impl IntoPath) -> Result<Listing<FoundConflict>, Error> {
-        use RefusalKind::{Missing, NoStore, Unsupported};
-
-        let path = path.into_path()?;
-        let stores = self.list(path.clone(), DEFAULT_TIMEOUT).await?;
-        let asked = stores.into_iter().map(|StoreRevision { store, .. }| {
-            let conflicts = self.store(&store).conflicts(&path);
-            async move { (store, conflicts.listing().await) }
-        });
-        let mut listings = stream::iter(Vec::from_iter(asked)).buffered(STORES_AT_ONCE_MAX);
-        let mut all = Listing::new(Vec::new(), &[]);
-        while let Some((store, listing)) = listings.next().await {
-            let listing = match listing {
-                Err(error) if matches!(error.refusal(), Some(Missing | NoStore | Unsupported)) => {
-                    continue;
-                }
-                listing => listing?,
-            };
-            all.incomplete_until = all.incomplete_until.max(listing.incomplete_until);
-            for mut conflict in listing.rows {
-                conflict.store = Some(store.clone());
-                all.rows.push(conflict);
-            }
-            if all.rows.len() > CONFLICTS_MAX {
-                let message = format!(
-                    "{} has more than {CONFLICTS_MAX} conflicts: give a longer prefix or path",
-                    self.prefix
-                );
-                return Err(Refusal::new(RefusalKind::TooLarge, message).into());
-            }
-        }
-        Ok(all)
-    }
-
     pub(crate) fn is_local(&self) -> bool {
         self.node == self.shared.node
     }

@@ -48,6 +48,15 @@ pub struct StoreHandle {
 }
 
 impl StoreHandle {
+    /// Attributes this handle's writes to the principal in the history of a local or strong store. No rights are
+    /// checked.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn attributed_to(mut self, principal: Arc<Principal>) -> Self {
+        self.principal = Some(principal);
+        self
+    }
+
     pub(crate) fn new(shared: Arc<Shared>, address: StoreAddress) -> Self {
         Self {
             shared,

@@ -618,6 +618,7 @@ impl WriteBuilder {
         let edits = self.edits?;
         match self.settlement {
             None => self.envelope.send(edits, self.atomic).await,
+            #[cfg(feature = "replicated")]
             Some((path, restores)) if edits.is_empty() => {
                 Box::pin(rewrite::settle(self.envelope, &path, restores)).await
             }

@@ -1,7 +1,7 @@
 //! The kind of store that a program asks for.
 
 use dhlrs_engine::ClusterNames;
-use dhlrs_store::{Authority, Mirroring, Ruling};
+use dhlrs_store::{Authority, Mirroring};
 
 #[derive(Debug)]
 pub(crate) enum StoreKind {
@@ -10,7 +10,8 @@ pub(crate) enum StoreKind {
     Owned,
     Replicated,
     Rules {
-        ruling: Ruling,
+        #[cfg(feature = "rules")]
+        ruling: dhlrs_store::Ruling,
     },
     Mirror(Mirroring),
     Strong(ClusterNames),

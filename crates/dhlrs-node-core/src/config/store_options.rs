@@ -1,5 +1,8 @@
 //! The options of one store.
 
+#[cfg(feature = "rules")]
+mod rules;
+
 use std::fmt::Display;
 use std::num::NonZeroU64;
 
@@ -8,11 +11,12 @@ use dhlrs_engine::ClusterNames;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Pattern, StoreName};
 use dhlrs_policy::{Policies, Sibling};
+#[cfg(feature = "replicated")]
 use dhlrs_reducer::{KindReducer, KindView};
 use dhlrs_resolver::{Binding, Bindings, ResolverOptions, Template};
 use dhlrs_store::{
     BACKLOG_BYTES_MAX, Check, DeriveError, Derived, Forward, ForwardMode, GOSSIP_INTERVAL_MS,
-    IndexedField, Inputs, Limits, Mirroring, OutletOptions, Ruling,
+    IndexedField, Inputs, Limits, Mirroring, OutletOptions,
 };
 use dhlrs_wire::access::JoinedStore;
 
@@ -60,6 +64,7 @@ pub struct StoreOptions {
     pub(crate) derived: Vec<Derived>,
     pub(crate) indexes: Vec<IndexedField>,
     pub(crate) checks: Vec<Check>,
+    #[cfg(feature = "replicated")]
     pub(crate) views: Vec<KindView>,
     pub(crate) policies: Policies,
     pub(crate) limits: Limits,
@@ -106,68 +111,14 @@ impl StoreOptions {
     /// ```
     #[must_use]
     pub fn rules(name: &str, text: &str) -> Self {
-        let ruling = Ruling {
-            text: Some(text.to_owned()),
-            ..Ruling::default()
+        let kind = StoreKind::Rules {
+            #[cfg(feature = "rules")]
+            ruling: dhlrs_store::Ruling {
+                text: Some(text.to_owned()),
+                ..Default::default()
+            },
         };
-        Self::of(name, StoreKind::Rules { ruling })
-    }
-
-    /// Sets the process that executes the reactions of the [`rules`](Self::rules).
-    ///
-    /// | `process` | the reactions run | the default for rules over |
-    /// |---|---|---|
-    /// | `here` | in this process | owned stores and mirrors |
-    /// | `MACHINE/PROCESS` | in the process of that name | |
-    /// | `//STORE` | on the leader of that strong store, whose members all run the rules | a strong store |
-    /// | `none` | nowhere, so the rules only derive conclusions | |
-    ///
-    /// Every replica produces the same matches, so reactions over a replicated store are refused without this option.
-    #[must_use]
-    pub fn reacts(self, process: &str) -> Self {
-        self.change_rules(|ruling| {
-            let what = format!("{process:?} must be here, none, MACHINE/PROCESS or //STORE");
-            ruling.reacts = Some(process.parse().map_err(mistake(what))?);
-            Ok(())
-        })
-    }
-
-    /// Replaces the [`pace`](Self::pace) with a brake: a rule is halted once over this many of its matches are due, or have
-    /// reacted within a minute.
-    #[must_use]
-    pub fn brake(self, reactions_max: u64) -> Self {
-        self.change_rules(|ruling| {
-            ruling.reactions_max = Some(reactions_max);
-            Ok(())
-        })
-    }
-
-    /// Sets the pace of the [`rules`](Self::rules): each rule may make this many calls or cyclic writes at once, and then this
-    /// many a minute. The default is 1,000. It excludes [`brake`](Self::brake).
-    #[must_use]
-    pub fn pace(mut self, reactions_per_minute: u64) -> Self {
-        self.pace = NonZeroU64::new(reactions_per_minute);
-        self.change_rules(|_| match reactions_per_minute {
-            0 => Err(NodeError::new(
-                NodeErrorKind::Config,
-                "the pace of rules must be at least 1 reaction per minute",
-            )),
-            _ => Ok(()),
-        })
-    }
-
-    /// Adds a function that the [`rules`](Self::rules) can use in their conditions. The function must return equal
-    /// results for equal arguments.
-    #[must_use]
-    pub fn pure(
-        self,
-        name: &str,
-        function: impl Fn(&[Value]) -> Value + Send + Sync + 'static,
-    ) -> Self {
-        self.change_rules(|ruling| {
-            ruling.functions = std::mem::take(&mut ruling.functions).pure(name, function);
-            Ok(())
-        })
+        Self::of(name, kind)
     }
 
     /// Opens the store with this name in the data directory, whatever its kind. If there is none, creates an owned store.
@@ -199,6 +150,33 @@ impl StoreOptions {
             is_read_only: !store.is_writable,
             ..self
         })
+    }
+
+    /// Returns each optional feature that these options need, after the kind or the option that needs it.
+    #[doc(hidden)]
+    pub fn needed_features(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let has_replica_topic = !self.topics.is_empty();
+        let has_topic =
+            has_replica_topic || !self.publications.is_empty() || !self.consumed.is_empty();
+        let needs = [
+            matches!(self.kind, StoreKind::Replicated)
+                .then_some(("a store of the kind `replicated`", "replicated")),
+            matches!(self.kind, StoreKind::Rules { .. })
+                .then_some(("a store of the kind `rules`", "rules")),
+            self.fetches_attachments
+                .then_some(("the option `fetch_attachments`", "replicated")),
+            has_replica_topic.then_some(("the option `topic`", "replicated")),
+            has_topic.then_some(("a broker topic", "topics")),
+        ];
+        needs.into_iter().flatten()
+    }
+
+    /// # Errors
+    ///
+    /// The name is invalid.
+    #[doc(hidden)]
+    pub fn name(&self) -> Result<StoreName, NodeError> {
+        self.name.clone()
     }
 
     /// Whether these are the options of the store with this name.
@@ -295,6 +273,7 @@ impl StoreOptions {
             derived: Vec::new(),
             indexes: Vec::new(),
             checks: Vec::new(),
+            #[cfg(feature = "replicated")]
             views: Vec::new(),
             policies: Policies::default(),
             limits: Limits::default(),
@@ -595,6 +574,7 @@ impl StoreOptions {
     /// let shop = StoreOptions::replicated("shop").reducer("sales", Sales);
     /// // Later: shop.emit("till.sale", "250"), and shop.get("sum").reduced_by("sales").
     /// ```
+    #[cfg(feature = "replicated")]
     #[must_use]
     pub fn reducer<R>(self, name: &str, reducer: R) -> Self
     where
@@ -667,16 +647,6 @@ impl StoreOptions {
             })
         });
         added.map_err(mistake(format!("cannot bind resolver {resolver:?}")))
-    }
-
-    fn change_rules(self, change: impl FnOnce(&mut Ruling) -> Result<(), NodeError>) -> Self {
-        self.change(|options| match &mut options.kind {
-            StoreKind::Rules { ruling } => change(ruling),
-            _ => {
-                let message = "rule options require a store that was created with `rules`";
-                Err(NodeError::new(NodeErrorKind::Config, message))
-            }
-        })
     }
 
     /// Changes the options. The first error is saved, and reported when the node starts.

@@ -53,6 +53,12 @@ impl StoreTemplate {
         }
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn names(&self) -> &str {
+        &self.names
+    }
+
     /// Limits the number of stores with the prefix. The default is 10,000.
     pub const fn stores_max(mut self, stores: usize) -> Self {
         self.stores_max = stores;

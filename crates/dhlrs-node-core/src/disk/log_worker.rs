@@ -12,7 +12,7 @@ use dhlrs_storage::{
     DataDir, Log, LogOptions, LogPosition, RecoverFrom, Recovered as Piece, Recovery, Salvaged,
     StorageError, StorageErrorKind, Vfs,
 };
-use dhlrs_store::{CheckpointRole, Recovered, Replication, Salvage};
+use dhlrs_store::{CheckpointRole, Recovered, Replication};
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
@@ -68,6 +68,7 @@ impl Worker {
         id: [u8; 16],
     ) -> Result<(Log<V>, Option<StorageError>), Failed> {
         let (log, full) = match self.open(dir, id) {
+            #[cfg(feature = "replicated")]
             Err(Failed::Storage(error)) if error.is_damage() => {
                 self.heal(dir, id, error)?;
                 self.open(dir, id)?
@@ -93,6 +94,7 @@ impl Worker {
 
     /// Replaces a replica's damaged log with a new one built from its intact records. An owned store has no peer to supply
     /// the rest, so `error` is returned for an operator to decide.
+    #[cfg(feature = "replicated")]
     fn heal<V: Vfs>(
         &self,
         dir: &DataDir<V>,
@@ -102,7 +104,7 @@ impl Worker {
         let Some((store_id, replication)) = &self.replica else {
             return Err(error.into());
         };
-        let mut salvage = Salvage::new(*store_id, replication.clone());
+        let mut salvage = dhlrs_store::Salvage::new(*store_id, replication.clone());
         dir.salvage(self.store.as_str(), |piece| match piece {
             Salvaged::Chunk(chunk) => salvage.chunk(chunk),
             Salvaged::Record { bytes, is_covered } => salvage.record(bytes, is_covered),

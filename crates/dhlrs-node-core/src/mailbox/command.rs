@@ -17,6 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::config::store_options::StoreOptions;
 use crate::error::{Error, NodeError, NodeErrorKind, refusal_of};
+#[cfg(feature = "rules")]
 use crate::mailbox::work::{DeskName, WorkRequest};
 
 /// The capacity of the driver's command queue.
@@ -84,6 +85,7 @@ pub(crate) enum Command {
     /// A channel that an HTTP server has accepted.
     Upgraded(Box<dyn Channel>),
     /// A request of a worker.
+    #[cfg(feature = "rules")]
     Work(Box<(DeskName, WorkRequest)>),
 }
 
@@ -145,6 +147,7 @@ impl std::fmt::Debug for Command {
             Self::TurnedAway(_) => "TurnedAway",
             Self::Topic { .. } => "Topic",
             Self::Shutdown(_) => "Shutdown",
+            #[cfg(feature = "rules")]
             Self::Work(_) => "Work",
         })
     }

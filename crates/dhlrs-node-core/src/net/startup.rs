@@ -63,6 +63,7 @@ impl BoundNetwork {
     pub fn introduce(&self, engine: &mut Engine, data: Option<&dyn DataDirectory>) {
         let schemes: Vec<_> = self.registry.schemes().collect();
         engine.describe(self.listen_urls(), &schemes);
+        #[cfg(feature = "replicated")]
         if let Some(rows) = data.map(roster::load) {
             engine.recall_roster(rows);
         }

@@ -28,10 +28,12 @@ use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
 use crate::mailbox::strong_port::StrongPorts;
+#[cfg(feature = "rules")]
 use crate::mailbox::work::DeskName;
 use crate::net::connection::{
     DRAIN_MS_MAX, HEARTBEAT, INBOUND_BYTES_MAX, Outbox, outbox, run_connection,
 };
+#[cfg(feature = "rules")]
 use crate::runtime::desk::Desk;
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
@@ -39,7 +41,6 @@ use crate::runtime::opening::Opener;
 use crate::runtime::replay_lease::ReplayLease;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
-use crate::runtime::work::SWEEP_MS;
 use crate::supervisor::{Supervisor, joined};
 
 /// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
@@ -51,6 +52,8 @@ const CHECK_INTERVAL_MS: u64 = 1_000;
 const STOP_CHECKPOINTS_MS_MAX: u64 = 30_000;
 /// The number of logs in one such check. Further logs take turns.
 const CHECKED_LOGS_MAX: usize = 32;
+/// How often the desks look for workers that are gone, in ms.
+const SWEEP_MS: u64 = 250;
 /// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
 /// to keep the peer busy.
 const BATCH_MAX: usize = 31;
@@ -79,8 +82,10 @@ pub struct NodeDriver {
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,
+    #[cfg(feature = "rules")]
     pub(crate) desks: BTreeMap<DeskName, Desk>,
     /// The desk, the id and the outcome of attempts that succeeded after they had ended, the newest first.
+    #[cfg(feature = "rules")]
     pub(crate) late_successes: VecDeque<(DeskName, String, Outcome)>,
     /// The options of functions whose calls workers fetch.
     pub(crate) worker_functions: BTreeMap<String, FunctionOptions>,
@@ -200,6 +205,10 @@ impl NodeDriver {
             self.end_turn();
             let wake_ms = self.engine.next_wake_ms();
             let wake = sleep_until(self.clock.look_at(wake_ms.unwrap_or(u64::MAX)));
+            #[cfg(feature = "rules")]
+            let has_calls = !self.desks.is_empty() || !self.functions.is_empty();
+            #[cfg(not(feature = "rules"))]
+            let has_calls = false;
             tokio::select! {
                 Some(input) = self.from_disks.recv() => self.disk_input(input),
                 Some(command) = self.commands.recv() => {
@@ -227,7 +236,10 @@ impl NodeDriver {
                 () = wake, if wake_ms.is_some() => {}
                 _ = leases.tick(), if self.state.replay_lease.is_some() => self.check_replay_lease(),
                 _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
-                _ = sweep.tick(), if !self.desks.is_empty() || !self.functions.is_empty() => self.sweep_calls(),
+                _ = sweep.tick(), if has_calls => {
+                    #[cfg(feature = "rules")]
+                    self.sweep_calls();
+                }
             }
         }
     }
@@ -405,6 +417,7 @@ impl NodeDriver {
                 let _ = opened.send(link);
                 self.handle(Input::Tick);
             }
+            #[cfg(feature = "rules")]
             Command::Work(work) => self.serve_worker(self.clock.now().monotonic_ms, work.0, work.1),
             Command::Shutdown(_) => {}
         }

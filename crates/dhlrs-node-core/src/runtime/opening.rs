@@ -119,14 +119,22 @@ impl NodeDriver {
             data.open_spool(&name)?.add_to(&mut outlets);
         }
         config.derived = options.derived;
-        config.views = options.views;
+        #[cfg(feature = "replicated")]
+        config.views.extend(options.views);
         config.limits = options.limits;
         let resolvers = Resolvers::new(opener.resolvable.clone(), Limits::default());
         let added = match options.kind {
             StoreKind::Stored | StoreKind::Owned | StoreKind::Replicated => {
                 engine.open_store(config, resolvers)
             }
+            #[cfg(feature = "rules")]
             StoreKind::Rules { ruling } => engine.open_rules(config, resolvers, ruling),
+            #[cfg(not(feature = "rules"))]
+            StoreKind::Rules { .. } => {
+                let message =
+                    format!("store {name}: a store of the kind `rules` needs the feature `rules`");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
             StoreKind::Mirror(mirroring) => engine.open_mirror(config, resolvers, mirroring),
             StoreKind::Strong(cluster) => engine.open_strong(config, resolvers, cluster),
         };
@@ -153,6 +161,7 @@ impl NodeDriver {
         }
         if let Some(store) = engine.store_mut(&name) {
             store.configure_outlets(outlets);
+            #[cfg(feature = "rules")]
             store.set_pace(options.pace);
             if let Some(data) = durable {
                 store.keep_attributions(data.attributions(&name)?);

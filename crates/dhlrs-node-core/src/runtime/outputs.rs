@@ -227,6 +227,7 @@ impl NodeDriver {
                 if self.functions.has(&function) {
                     self.functions.start((store, errand), function, call);
                 } else {
+                    #[cfg(feature = "rules")]
                     self.offer_call((store, function), errand, &call);
                 }
             }
@@ -256,9 +257,14 @@ impl NodeDriver {
         let Some((published, store)) = self.published.get(name).zip(self.engine.store(name)) else {
             return;
         };
-        let collects = store.replica().collects_attributions();
+        #[cfg(feature = "replicated")]
+        let (collects, files) = (
+            store.replica().collects_attributions(),
+            store.replica().own_files_version(),
+        );
+        #[cfg(not(feature = "replicated"))]
+        let (collects, files) = (false, 0);
         let (mut collected, mut has_attached) = (collects, false);
-        let files = store.replica().own_files_version();
         published.send_modify(|published| {
             collected = std::mem::replace(&mut published.collects_attributions, collects);
             has_attached = std::mem::replace(&mut published.own_files_version, files) != files;

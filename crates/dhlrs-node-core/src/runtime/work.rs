@@ -13,8 +13,6 @@ use crate::runtime::desk::Desk;
 use crate::runtime::driver::NodeDriver;
 use crate::runtime::function_tasks::FunctionCall;
 
-/// How often the desks look for workers that are gone, in ms.
-pub(super) const SWEEP_MS: u64 = 250;
 /// The number of remembered successes that were reported after their attempts had ended.
 const LATE_SUCCESSES_MAX: usize = 256;
 

@@ -181,7 +181,10 @@ impl Mover {
             steps.prepare(&record).await?;
         }
         let edits = steps.edits(&record).await?;
+        #[cfg(feature = "replicated")]
         let note = steps.note_on_conflicts().await;
+        #[cfg(not(feature = "replicated"))]
+        let note = None;
         if !is_resumed {
             self.save(Some(attempt.clone())).await?;
         }

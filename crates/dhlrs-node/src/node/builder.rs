@@ -449,6 +449,7 @@ impl NodeBuilder {
     /// Arguments fill the `{…}` of the topic, and the others form a JSON object. A sole argument `payload` is sent as it is.
     /// Unless the options say otherwise, the calls to one topic are ordered, and a call that no device has received expires
     /// after a minute.
+    #[cfg(feature = "topics")]
     pub fn command_function(mut self, name: &str, url: &str, options: FunctionOptions) -> Self {
         self.command_functions
             .insert(name.to_owned(), (url.to_owned(), options));

@@ -2,8 +2,10 @@
 
 use dhlrs_clock::RetryDelay;
 use dhlrs_engine::{Engine, Undelivered};
-use dhlrs_node_core::internal::{Clock, Offers, Shared};
+use dhlrs_node_core::internal::{Clock, Shared};
 use tokio::time::{Duration, sleep, timeout};
+
+use crate::node::Node;
 
 /// The longest time for which a shutdown waits for peers.
 const DELIVERY_TIME_MAX: Duration = Duration::from_secs(3);
@@ -12,12 +14,13 @@ const PAUSE_MS_MIN: u64 = 2;
 const PAUSE_MS_MAX: u64 = 250;
 
 /// Waits until the connected peers have all writes and files, and logs the rest.
-pub(super) async fn deliver(shared: &Shared, offers: &Offers, is_listening: bool) {
+pub(super) async fn deliver(node: &Node) {
+    let shared = &*node.shared;
     let mut left = Vec::new();
     let delivery = async {
         // Many programs that stop at once would otherwise each verify the last writes of all others. A listener goes on,
         // because its peers may be stopping too.
-        if !is_listening {
+        if shared.listen_urls.is_empty() {
             _ = shared.with_engine(Engine::stop_intake).await;
         }
         let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -29,7 +32,8 @@ pub(super) async fn deliver(shared: &Shared, offers: &Offers, is_listening: bool
             }
             sleep(pause.advance()).await;
         }
-        offers.round().await;
+        #[cfg(feature = "replicated")]
+        node.offers.round().await;
     };
     let all = async { tokio::join!(delivery, shared.releases.closed()) };
     let is_late = timeout(DELIVERY_TIME_MAX, all).await.is_err();

@@ -10,11 +10,14 @@ use dhlrs_identity::Ed25519Verifier;
 use dhlrs_link::KeyTenure;
 use dhlrs_node_access::{AccessAdmin, Rights};
 use dhlrs_node_core::internal::{
-    BoundNetwork, DataDirectory, Disks, DriverParts, DriverTask, Fetcher, GivenStores, Offers,
-    RunningStores, SavedReplicaOptions, SetupMerge, StorePlan, Tasks, follow_system_memory,
-    link_urls, random_bytes, serve_templates, wire_driver,
+    BoundNetwork, DataDirectory, Disks, DriverParts, DriverTask, GivenStores, RunningStores,
+    SavedReplicaOptions, SetupMerge, StorePlan, Tasks, follow_system_memory, link_urls,
+    random_bytes, wire_driver,
 };
+#[cfg(feature = "replicated")]
+use dhlrs_node_core::internal::{Fetcher, Offers, serve_templates};
 use dhlrs_node_core::{Identity, MemoryLimit, NodeError, NodeErrorKind, NodeHandle};
+#[cfg(feature = "topics")]
 use dhlrs_node_topics::TopicPlan;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
 use dhlrs_storage::file_names::FORMAT;
@@ -23,11 +26,15 @@ use dhlrs_transport_builtin::{parse_url, registry, with_keyed};
 use futures_util::future::BoxFuture;
 
 use crate::admin::Administration;
-use crate::admin::attributions::collect_attributions;
 use crate::admin::history::Upkeep;
-use crate::admin::joined::Joined;
 use crate::admin::moves::Mover;
-use crate::admin::old_replicas::{OldReplicas, replacement};
+#[cfg(feature = "replicated")]
+use crate::admin::{
+    attributions::collect_attributions,
+    joined::Joined,
+    old_replicas::{OldReplicas, replacement},
+};
+use crate::features::{check_directory, check_options};
 use crate::node::Node;
 use crate::node::admission::{principals, rights, user_key};
 use crate::node::builder::NodeBuilder;
@@ -43,12 +50,18 @@ pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, Nod
 }
 
 async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
+    check_options(&builder.stores, &builder.templates)?;
     let dir = real_dir(&builder).map(FilePath::to_owned);
     let mut setup = SetupMerge::new(dir.clone(), &builder.stores)?;
     if let Some(time) = builder.history.or(setup.saved.history()) {
         builder = builder.keep_history(time);
     }
+    #[cfg(feature = "replicated")]
     let joined = follow_invitation(&mut builder)?;
+    #[cfg(feature = "replicated")]
+    let inviter = joined.as_ref().map(|joined| &joined.url);
+    #[cfg(not(feature = "replicated"))]
+    let inviter: Option<&dhlrs_transport::TransportUrl> = None;
     let registry = registry(&builder.transports, builder.links_max).map_err(|error| {
         NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
     })?;
@@ -59,15 +72,21 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?.into()),
         None => None,
     };
+    if let Some(data) = &data {
+        check_directory(&**data, dir.as_deref())?;
+    }
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity.secret_bytes()));
+    #[cfg(feature = "topics")]
     let mut topics = TopicPlan::new(registry.clone(), parse_url);
+    #[cfg(feature = "topics")]
     for (name, (url, options)) in take(&mut builder.command_functions) {
         let function = topics.command_function(&name, &url, options)?;
         builder.functions.insert(name, function);
     }
     let mut engine = engine(&builder, &identity)?;
     let access = rights(&builder, identity.key(), dir.as_deref())?;
+    #[cfg(feature = "replicated")]
     if let (Some(joined), Some(rights)) = (&joined, &access) {
         joined.check_admitted(rights);
     }
@@ -92,8 +111,11 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         has_root_key: builder.root_key.is_some(),
     };
     let mut plan = StorePlan::check(given, data.as_deref(), &listens, &mut setup)?;
+    #[cfg(feature = "topics")]
     topics.set_running(plan.topics()?)?;
     plan.add_saved(&setup)?;
+    check_options(&plan.stores, &[]).map_err(|error| setup.explain(error))?;
+    #[cfg(feature = "topics")]
     topics.pause_others(plan.topics()?)?;
     let replica_options = SavedReplicaOptions::new(dir.clone(), &plan.stores);
 
@@ -109,7 +131,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let parts = DriverParts {
         name: builder.name.clone(),
         key: identity.key(),
-        inviter: joined.as_ref().and_then(|joined| joined.url.key()),
+        inviter: inviter.and_then(|url| url.key()),
         keeper: control_keeper(&builder),
         data: data.clone(),
         dir: dir.as_deref(),
@@ -127,7 +149,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let shared = ends.node.shared().clone();
     builder.started.get_or_init(|| Arc::downgrade(&shared));
     if let Some(rights) = &access {
-        let is_member = matches!(rights, Rights::Cluster(_));
+        let is_member = !matches!(rights, Rights::File(_));
         shared.awaits_rights.store(is_member, Ordering::Relaxed);
         driver.handle(Input::Access(rights.list()));
     } else if builder.requires_auth {
@@ -158,6 +180,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     Box::pin(mover.resume()).await;
     outside.task("the moves between stores", mover.run());
     spawn_history_upkeep(&mut outside, &builder, &stores.node);
+    #[cfg(feature = "replicated")]
     if let Some(dir) = dir.as_deref().filter(|_| joined.is_some()) {
         outside.task(
             "the return of old replicas",
@@ -172,26 +195,10 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             follow_system_memory(shared.clone()),
         );
     }
+    #[cfg(feature = "topics")]
     topics.spawn(&mut outside, &shared, dir.as_deref(), is_used_dir)?;
-    outside.service(
-        "a collector of attributions",
-        collect_attributions(stores.node.clone()),
-    );
-    for store in fetching {
-        outside.task(
-            "a fetcher of attachments",
-            Fetcher::new(stores.node.clone(), store).run(),
-        );
-    }
-    outside.task(
-        "the upkeep of templates",
-        serve_templates(stores.node.clone()),
-    );
-    let offers = Offers::new(stores.node.clone());
-    if !builder.client {
-        outside.task("the offers of attachments", offers.clone().run());
-    }
-    let inviter = joined.as_ref().map(|joined| &joined.url);
+    #[cfg(feature = "replicated")]
+    let offers = spawn_replica_tasks(&mut outside, &stores, fetching, builder.client);
     let listeners = network.dial(
         &mut outside,
         &ends.linker,
@@ -199,6 +206,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         dir.as_deref(),
         builder.is_quiet,
     )?;
+    #[cfg(feature = "replicated")]
     if let Some(joined) = joined {
         joined.await_first_grants(&stores, &plan.stored).await;
         outside.task("the task of the invitation", joined.follow(stores));
@@ -206,14 +214,15 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     for listener in listeners {
         outside.service("a listener", listener);
     }
-    Ok(Node::new(
+    Ok(Node {
         shared,
-        running,
+        driver: running,
         outside,
-        ends.linker,
+        linker: ends.linker,
+        #[cfg(feature = "replicated")]
         offers,
-        ends.ports,
-    ))
+        ports: ends.ports,
+    })
 }
 
 /// Returns the data directory. `None`: the node has no data directory, or uses a simulated file system.
@@ -225,6 +234,7 @@ fn real_dir(builder: &NodeBuilder) -> Option<&FilePath> {
 }
 
 /// Adds the links and stores of an invited node to the builder. `None`: the node was not invited.
+#[cfg(feature = "replicated")]
 fn follow_invitation(builder: &mut NodeBuilder) -> Result<Option<Joined>, NodeError> {
     real_dir(builder).map(replacement::resume).transpose()?;
     let joined = real_dir(builder).map(Joined::load).transpose()?.flatten();
@@ -249,6 +259,34 @@ fn control_keeper(builder: &NodeBuilder) -> Option<ControlKeeper> {
         },
         ..ControlKeeper::new(Arc::new(key.signer()))
     })
+}
+
+#[cfg(feature = "replicated")]
+fn spawn_replica_tasks(
+    outside: &mut Tasks,
+    stores: &RunningStores,
+    fetching: Vec<dhlrs_path::StoreName>,
+    is_client: bool,
+) -> Offers {
+    outside.service(
+        "a collector of attributions",
+        collect_attributions(stores.node.clone()),
+    );
+    for store in fetching {
+        outside.task(
+            "a fetcher of attachments",
+            Fetcher::new(stores.node.clone(), store).run(),
+        );
+    }
+    outside.task(
+        "the upkeep of templates",
+        serve_templates(stores.node.clone()),
+    );
+    let offers = Offers::new(stores.node.clone());
+    if !is_client {
+        outside.task("the offers of attachments", offers.clone().run());
+    }
+    offers
 }
 
 fn spawn_history_upkeep(outside: &mut Tasks, builder: &NodeBuilder, node: &NodeHandle) {

@@ -67,7 +67,7 @@ impl KindReader for KindParts {
 impl Kind {
     fn of_rules(options: RuleOptions) -> Result<Self, StoreError> {
         #[cfg(feature = "rules")]
-        return Native::new(|| Box::new(Ruled::new(options))).map(Self::Ruled);
+        return Ok(Self::Ruled(Box::new(Ruled::new(options))));
         #[cfg(not(feature = "rules"))]
         Err(KindName::Ruled.lacks_feature())
     }

@@ -88,12 +88,10 @@ pub(crate) fn forward_obstacle(state: &State, kind: &Kind, intent: &Intent) -> O
     if intent.origin() != WriteOrigin::Forward {
         return None;
     }
-    let full = check_room(state, kind, intent)
-        .err()
-        .or_else(|| match kind {
-            #[cfg(feature = "replicated")]
-            Kind::Replicated(own) => own.replica.check_feeds().err(),
-            _ => None,
-        })?;
+    let full = match (check_room(state, kind, intent), kind) {
+        #[cfg(feature = "replicated")]
+        (Ok(()), Kind::Replicated(own)) => own.replica.check_feeds().err()?,
+        (room, _) => room.err()?,
+    };
     Some(Refusal::new(RefusalKind::Unavailable, full.message()))
 }

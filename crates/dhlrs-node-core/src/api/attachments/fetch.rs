@@ -8,7 +8,6 @@ use std::time::Duration;
 use dhlrs_bag::marks::BLOB;
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobHash, BlobId, Outline, PIECE_BYTES};
-use dhlrs_json::FoundConflict;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request, View};
 use futures_util::future::BoxFuture;
@@ -113,6 +112,7 @@ impl FetchBuilder<'_> {
 
     /// Chooses among concurrent attachments, which [`conflicts`](StoreHandle::conflicts) lists. `None`: the winning
     /// attachment.
+    #[cfg(feature = "replicated")]
     pub fn blob(mut self, hash: impl Into<Option<BlobHash>>) -> Self {
         self.hash = hash.into();
         self
@@ -156,6 +156,7 @@ impl FetchBuilder<'_> {
         let mut attributes = reading.map(|reading| reading.attributes().clone());
         let wanted = self.hash.map(|hash| hash.to_string());
         let is_wanted = |file: &Attributes| text(file, BLOB) == wanted;
+        #[cfg(feature = "replicated")]
         if wanted.is_some() && !attributes.as_ref().is_some_and(is_wanted) {
             let conflicts = self
                 .handle
@@ -171,7 +172,7 @@ impl FetchBuilder<'_> {
                 })?;
             let mut files = conflicts
                 .iter()
-                .flat_map(FoundConflict::attachments)
+                .flat_map(dhlrs_json::FoundConflict::attachments)
                 .map(|(_, file)| file);
             attributes = Some(files.find(is_wanted).ok_or_else(|| {
                 missing("neither its attachment nor a concurrently attached file has this hash")

@@ -1,13 +1,15 @@
 //! Deletes unreferenced attachments.
 
 use dhlrs_path::Path;
-use dhlrs_reducer::FieldRecords;
 use dhlrs_wire::{PrunedBlobs, RefusalKind, Reply, Request};
 
 use crate::api::read::ReadBuilder;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
+
+/// The view of a replica's field records. A client without the reducer may prune a remote replica too.
+const FIELD_RECORDS_VIEW: &str = "records";
 
 impl StoreHandle {
     /// Deletes unreferenced attachments at the store's process. An attachment is unreferenced if no bag node,
@@ -43,7 +45,7 @@ impl PruneAttachmentsBuilder {
             .options
             .handle
             .read(Path::ROOT)
-            .reduced_by(FieldRecords::VIEW);
+            .reduced_by(FIELD_RECORDS_VIEW);
         if let Err(error) = self
             .options
             .timed(records.depth(0), ReadBuilder::timeout)

@@ -1,8 +1,5 @@
 //! The principals and reasons of the writes to a replicated store.
 
-use std::sync::Arc;
-
-use dhlrs_wire::access::Principal;
 use dhlrs_wire::{Attribution, EventRow, HISTORY_ROWS_MAX, HistoryCursor, Reply, Request};
 
 use crate::api::request::{RequestOptions, request_builder};
@@ -10,15 +7,6 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Attributes this handle's writes to the principal in the history of a local or strong store. No rights are
-    /// checked.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn attributed_to(mut self, principal: Arc<Principal>) -> Self {
-        self.principal = Some(principal);
-        self
-    }
-
     /// Reads one attribution for each row of a [`history`](Self::history). An attribution is empty if the store's node
     /// has not recorded it.
     #[doc(hidden)]

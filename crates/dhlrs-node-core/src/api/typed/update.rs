@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::api::conversions::IntoPath;
-use crate::api::replica::policies::BoundPolicy;
+use crate::api::policies::BoundPolicy;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::api::typed::structs::{Found, typed_set};
 use crate::api::write::Envelope;

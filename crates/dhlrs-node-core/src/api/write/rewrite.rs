@@ -6,7 +6,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use dhlrs_bag::document::Action;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_document::{LabelSeed, check_edit};
-use dhlrs_json::document::{Part, Settlement, write_in_parts};
+#[cfg(feature = "replicated")]
+use dhlrs_json::document::Settlement;
+use dhlrs_json::document::{Part, write_in_parts};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Note, RefusalKind, View, WriteOutcome};
 use tokio::time::Instant;
@@ -177,6 +179,7 @@ pub(super) async fn write_large(
 }
 
 /// Restores the removed record at `path`, or dismisses those at and below it.
+#[cfg(feature = "replicated")]
 pub(super) async fn settle(
     envelope: Envelope,
     path: &Path<'static>,

@@ -173,6 +173,7 @@ impl<'a> Steps<'a> {
     }
 
     /// The removal of the original closes its conflicts, and only their winners move.
+    #[cfg(feature = "replicated")]
     pub(super) async fn note_on_conflicts(&self) -> Option<Note> {
         let conflicts = self.from.conflicts(self.path).await.ok()?;
         let closed = conflicts.iter().find(|own| own.record.is_none())?;

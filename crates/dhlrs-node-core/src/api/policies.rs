@@ -1,18 +1,13 @@
-//! The merge policies of a replicated store, and its conflicts.
-
-use std::time::Duration;
+//! The merge policies of a replicated store.
 
 use dhlrs_bag::{Attributes, Name, Value};
-pub use dhlrs_json::{FoundConflict, Listing};
-use dhlrs_path::{ParsePathError, Path, Pattern};
+use dhlrs_path::{Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
 use dhlrs_wire::{Refusal, RefusalKind, Selection, WriteOutcome, views};
 
-use crate::api::conversions::{IntoPath, IntoSelection};
-use crate::api::replica::with_cut;
+use crate::api::conversions::IntoSelection;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
-use crate::api::write::WriteBuilder;
 use crate::error::Error;
 
 impl StoreHandle {
@@ -35,49 +30,6 @@ impl StoreHandle {
     pub fn policies(&self) -> PoliciesBuilder {
         PoliciesBuilder {
             options: RequestOptions::of(self),
-        }
-    }
-
-    /// Lists the conflicts at and below a path of a replicated store, in document order: concurrent values, hidden
-    /// values, labels that two children claim, equal ids in a list, and then records that were removed during an edit. A
-    /// missing bag node without conflicts is refused as `Missing`. Costs O(bag nodes below the path).
-    pub fn conflicts(&self, path: impl IntoPath) -> ConflictsBuilder {
-        ConflictsBuilder {
-            options: RequestOptions::of(self),
-            path: path.into_path(),
-        }
-    }
-
-    /// Returns the number of open conflicts.
-    #[doc(hidden)]
-    pub async fn conflict_count(&self, timeout: Duration) -> Result<u64, Error> {
-        let mut options = RequestOptions::of(self);
-        options.named_timeout = Some(timeout);
-        let rows = options
-            .view(views::CONFLICT_COUNT, Path::ROOT, Attributes::new())
-            .await?;
-        let count = rows
-            .first()
-            .and_then(|row| row.value.as_ref()?.as_int()?.try_into().ok());
-        count.ok_or_else(Error::unexpected)
-    }
-
-    /// Writes back the [`record`](FoundConflict::record) of a conflict with its attributes and files, and closes the
-    /// conflict on all replicas. It is refused as `Exists` if the path is in use again, and as `Missing` if there is no such
-    /// conflict, or if the list or record around the path is gone.
-    pub fn restore_record(&self, path: impl IntoPath) -> WriteBuilder {
-        self.settle(path, true)
-    }
-
-    /// Closes the conflicts of the removed records at and below a path on all replicas. The records stay removed.
-    pub fn dismiss_records(&self, path: impl IntoPath) -> WriteBuilder {
-        self.settle(path, false)
-    }
-
-    fn settle(&self, path: impl IntoPath, restores: bool) -> WriteBuilder {
-        match path.into_path() {
-            Ok(path) => self.transaction(Vec::new()).settling(path, restores),
-            Err(error) => WriteBuilder::new(self.clone(), Err(error.into()), true),
         }
     }
 
@@ -154,35 +106,5 @@ impl PoliciesBuilder {
             })
         });
         bound.collect::<Option<_>>().ok_or_else(Error::unexpected)
-    }
-}
-
-request_builder! {
-    /// A request for conflicts.
-    ConflictsBuilder { path: Result<Path<'static>, ParsePathError> } -> Vec<FoundConflict>
-}
-
-impl ConflictsBuilder {
-    /// Reads the conflicts, and reports whether earlier conflicts may be missing. They may be missing if the replica
-    /// was initialised from a compaction point.
-    ///
-    /// # Errors
-    ///
-    /// The same errors as when the builder is awaited directly.
-    pub async fn listing(self) -> Result<Listing<FoundConflict>, Error> {
-        let rows = self.rows().await?;
-        with_cut(&self.options, rows, views::CONFLICTS_CUT, Attributes::new()).await
-    }
-
-    async fn ask(self) -> Result<Vec<FoundConflict>, Error> {
-        self.rows().await
-    }
-
-    async fn rows(&self) -> Result<Vec<FoundConflict>, Error> {
-        let rows = self
-            .options
-            .view(views::CONFLICTS, self.path.clone()?, Attributes::new())
-            .await?;
-        FoundConflict::of_rows(&rows).ok_or_else(Error::unexpected)
     }
 }
