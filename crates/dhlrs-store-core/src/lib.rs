@@ -22,6 +22,11 @@
     clippy::missing_errors_doc,
     reason = "an inner crate documents only what a name cannot say"
 )]
+#![expect(
+    clippy::len_without_is_empty,
+    clippy::should_implement_trait,
+    reason = "an inner crate has only the calls that its users need"
+)]
 
 pub mod config;
 pub mod durable;

@@ -51,7 +51,6 @@
 )]
 #![expect(
     missing_docs,
-    clippy::missing_errors_doc,
     reason = "an inner crate documents only what a name cannot say"
 )]
 

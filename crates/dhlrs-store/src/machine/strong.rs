@@ -86,6 +86,7 @@ pub(crate) fn take_strong(
 
 /// Returns a request if it can be handled now. A strong store holds reads and new watches back, and refuses unsupported
 /// requests. Another store refuses reads while it has overdue bag nodes.
+#[expect(clippy::too_many_arguments, reason = "the parts of one request")]
 pub(crate) fn unless_held(
     state: &mut State,
     kind: &mut Kind,

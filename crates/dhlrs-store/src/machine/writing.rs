@@ -454,7 +454,7 @@ impl Writer<'_> {
 
 pub(crate) fn guards<'a>(state: &'a State, serving: &'a Serving, kind: &Kind) -> Guards<'a> {
     Guards {
-        state: state,
+        state,
         watches: &serving.watches,
         lead: kind.lead(),
     }
