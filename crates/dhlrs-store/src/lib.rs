@@ -51,7 +51,6 @@
 )]
 #![expect(
     missing_docs,
-    clippy::missing_errors_doc,
     reason = "an inner crate documents only what a name cannot say"
 )]
 
@@ -132,6 +131,7 @@ pub use dhlrs_store_rules::{
 };
 pub use dhlrs_store_search::{Cursor as SearchCursor, IndexedField};
 pub use kinds::cluster_layout;
+pub use kinds::feature::{feature_of_chunk, feature_of_record};
 pub use migrate::{old_sessions, records_with_writers};
 pub use past::blob_scan::BlobScan;
 pub use past::branch::{EncodedAnswer, NEIGHBOURS_MAX, PastBranch};
