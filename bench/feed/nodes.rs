@@ -223,7 +223,9 @@ impl Process {
             self.store.step(self.now, input, Turn::Ends, &mut outputs);
             for output in outputs {
                 match output {
-                    Output::Persist { ticket, .. } => inputs.push(Input::Durable { ticket }),
+                    Output::Persist { commit_group, .. } => {
+                        inputs.push(Input::Durable { commit_group })
+                    }
                     Output::Checkpoint { .. } => {
                         inputs.push(Input::Checkpointed { is_written: true });
                     }

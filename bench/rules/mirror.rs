@@ -3,7 +3,7 @@
 use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Caller, Config, ErrandId, Input, Mirroring, Output, RequestId, Store, Turn};
+use dhlrs_store::{Caller, Config, Input, Mirroring, OutgoingId, Output, RequestId, Store, Turn};
 use dhlrs_wire::{EDITS_MAX, Intent, Reply, Request};
 
 use crate::Wrong;
@@ -16,7 +16,7 @@ struct Pair {
     mirror: Store,
     caller: Caller,
     /// The request of the mirror that the original has.
-    asked: Option<ErrandId>,
+    asked: Option<OutgoingId>,
     requests: u64,
     /// Of all requests and replies.
     bytes: usize,
@@ -104,14 +104,14 @@ impl Pair {
             store.step(Time::default(), input, Turn::Ends, &mut outputs);
             for output in outputs {
                 match output {
-                    Output::Errand {
-                        errand,
+                    Output::OutgoingRequest {
+                        outgoing,
                         request,
                         timeout_ms,
                         ..
                     } => {
                         self.bytes += dhlrs_codec::encode(&request, usize::MAX)?.len();
-                        (self.asked, self.requests) = (Some(errand), self.requests + 1);
+                        (self.asked, self.requests) = (Some(outgoing), self.requests + 1);
                         let (id, caller) = (RequestId(self.requests), self.caller.clone());
                         next = Some((
                             Input::Request {
@@ -128,10 +128,10 @@ impl Pair {
                         result: Ok(reply), ..
                     } if !matches!(reply, Reply::Written(_)) => {
                         self.bytes += dhlrs_codec::encode(&reply, usize::MAX)?.len();
-                        let errand = self.asked.take().ok_or("an answer without a question")?;
+                        let outgoing = self.asked.take().ok_or("an answer without a question")?;
                         next = Some((
-                            Input::ErrandDone {
-                                errand,
+                            Input::OutgoingAnswered {
+                                outgoing,
                                 result: Ok(reply),
                             },
                             true,

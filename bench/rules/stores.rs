@@ -6,7 +6,7 @@ use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Caller, Config, Input, Output, RequestId, Ruling, Store, Turn};
+use dhlrs_store::{Caller, Config, Input, Output, RequestId, RuleConfig, Store, Turn};
 use dhlrs_wire::{Intent, Reply, Request};
 
 use crate::Wrong;
@@ -29,13 +29,13 @@ impl Stores {
             Ok(Config::new(node.clone(), name.parse()?, [7; 32]))
         };
         let resolvers = || Resolvers::new(Registry::new(), Limits::default());
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(RULES.to_owned()),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
         let mut own = Self {
             shop: Store::new(config("shop")?, resolvers())?,
-            desk: Store::ruled(config("desk")?, resolvers(), ruling)?,
+            desk: Store::rule_store(config("desk")?, resolvers(), rule_config)?,
             node,
             requests: 0,
         };

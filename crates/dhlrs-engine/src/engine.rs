@@ -187,9 +187,9 @@ impl Engine {
         &mut self,
         config: dhlrs_store::Config,
         resolvers: Resolvers,
-        ruling: dhlrs_store::Ruling,
+        rule_config: dhlrs_store::RuleConfig,
     ) -> Result<(), StoreError> {
-        let store = Store::ruled(config, resolvers, ruling)?;
+        let store = Store::rule_store(config, resolvers, rule_config)?;
         self.stores.expect_rules();
         self.add_store(store);
         Ok(())

@@ -14,7 +14,7 @@ use dhlrs_link::{Ending, LinkId, LinkInput, Peer};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 pub use dhlrs_store::Turn;
-use dhlrs_store::{AttributionBatch, ErrandId, Image, Recovered, Work, Worked};
+use dhlrs_store::{AttributionBatch, Image, OutgoingId, Recovered, Work, Worked};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{
@@ -97,7 +97,7 @@ pub enum Input {
         last: bool,
     },
     /// A commit group of a store is on disk: the answer to [`Output::Persist`].
-    Durable { store: StoreName, ticket: u64 },
+    Durable { store: StoreName, commit_group: u64 },
     /// Persisting a commit group failed: it may or may not be on disk. The store is fenced until its log has been recovered
     /// again.
     PersistFailed { store: StoreName, message: String },
@@ -115,7 +115,7 @@ pub enum Input {
     /// The outcome of an [`Output::Call`].
     Called {
         store: StoreName,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         outcome: Outcome,
     },
     /// The result of an [`Output::Blob`].
@@ -250,7 +250,7 @@ pub enum Output {
     /// Append the records to a store's log as one unit, sync if `syncs` is set, then report [`Input::Durable`].
     Persist {
         store: StoreName,
-        ticket: u64,
+        commit_group: u64,
         records: Vec<Vec<u8>>,
         syncs: bool,
         attributions: AttributionBatch,
@@ -258,7 +258,7 @@ pub enum Output {
     /// Write a checkpoint of a store, then report [`Input::Checkpointed`].
     Checkpoint {
         store: StoreName,
-        ticket: u64,
+        commit_group: u64,
         image: Box<Image>,
     },
     /// The driver may delete the checkpoints and the part of the log that precede the newest routine checkpoint of a store.
@@ -290,7 +290,7 @@ pub enum Output {
     /// [`CALL_MS_MAX`](dhlrs_expr::CALL_MS_MAX) at most.
     Call {
         store: StoreName,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         function: String,
         /// The idempotency key. A retry has the same key.
         key: String,

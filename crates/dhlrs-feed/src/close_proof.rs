@@ -130,11 +130,11 @@ impl CloseProof {
     pub fn decode(bytes: &[u8]) -> Result<Self, EventError> {
         let proof: Self =
             dhlrs_codec::decode(bytes, CLOSE_PROOF_BYTES_MAX).map_err(EventError::decode)?;
-        let has_places = |claim: &RunClaim| {
+        let has_scopes = |claim: &RunClaim| {
             let (first, count) = (claim.header.first, claim.header.count);
             first > 0 && count > 0 && first.checked_add(u64::from(count)).is_some()
         };
-        if !proof.claims().iter().all(has_places) {
+        if !proof.claims().iter().all(has_scopes) {
             return Err(EventError::order());
         }
         match proof {

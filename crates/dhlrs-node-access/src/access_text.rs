@@ -12,7 +12,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_node_core::internal::wall_timestamp;
 use dhlrs_path::NodeName;
 use dhlrs_wire::access::{
-    Holder, KeyLine, KeyRights, Permit, PermitPlace, Removals, words_of_lines,
+    Holder, KeyLine, KeyRights, Permit, PermitScope, Removals, words_of_lines,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
 
@@ -166,7 +166,7 @@ impl AccessText {
     pub(crate) fn remove(
         &mut self,
         holder: &Holder,
-        scopes: &[PermitPlace],
+        scopes: &[PermitScope],
     ) -> Result<BTreeSet<PublicKey>, Refusal> {
         let keys = self.keys(holder);
         self.unadopted.retain(|line| {
@@ -174,19 +174,19 @@ impl AccessText {
                 Holder::Key(key, _) => line.key == *key,
                 Holder::Name(name) => line.name.as_ref() == Some(name),
             };
-            let is_named = |held: &PermitPlace| scopes.iter().any(|scope| scope.includes(held));
+            let is_named = |held: &PermitScope| scopes.iter().any(|scope| scope.includes(held));
             !(is_of_holder && (scopes.is_empty() || line.permit.places.iter().any(is_named)))
         });
         self.change(|line| {
             if !keys.contains(&line.key) {
                 return true;
             }
-            let had_scopes = line.permit.has_places();
+            let had_scopes = line.permit.has_scopes();
             line.permit
                 .places
                 .retain(|held| !scopes.iter().any(|scope| scope.includes(held)));
             // A line that lost its last scope would apply everywhere.
-            !scopes.is_empty() && line.permit.has_places() == had_scopes
+            !scopes.is_empty() && line.permit.has_scopes() == had_scopes
         });
         for line in self.lines().filter(|line| keys.contains(&line.key)) {
             let held = &line.permit.places;
@@ -207,8 +207,8 @@ impl AccessText {
     pub(crate) fn unnamed_last_scope(
         &self,
         holder: &Holder,
-        scopes: &[PermitPlace],
-    ) -> Option<&PermitPlace> {
+        scopes: &[PermitScope],
+    ) -> Option<&PermitScope> {
         let keys = self.keys(holder);
         let mut rest = self.clone();
         if scopes.is_empty()

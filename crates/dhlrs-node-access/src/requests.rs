@@ -7,7 +7,7 @@ use dhlrs_node_core::internal::{ADMIN_CALLS_MAX, AdminCall, Clock, Tasks, admin_
 use dhlrs_node_core::{Error, NodeHandle};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{
-    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, Permit, PermitPlace,
+    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, Permit, PermitScope,
     Welcome,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
@@ -290,7 +290,7 @@ impl AccessAdmin {
     async fn check_final_removal(
         &mut self,
         holder: &Holder,
-        scopes: &[PermitPlace],
+        scopes: &[PermitScope],
     ) -> Result<(), Error> {
         let node = self.node.clone();
         let text = self.rights()?.text();
@@ -314,7 +314,7 @@ impl AccessAdmin {
     async fn trim_grants(
         &mut self,
         key: PublicKey,
-        scopes: &[PermitPlace],
+        scopes: &[PermitScope],
         change: &mut AccessChange,
     ) -> Result<(), Error> {
         let lines = self.lines_of(key)?;

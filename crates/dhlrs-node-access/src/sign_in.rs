@@ -10,7 +10,7 @@ use dhlrs_node_core::internal::ms;
 use dhlrs_node_core::{Error, NodeHandle};
 use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_wire::access::{
-    KeyLine, KeyProof, Permit, PermitPlace, Principal, Right, StoreSelector, Welcome,
+    KeyLine, KeyProof, Permit, PermitScope, Principal, Right, StoreSelector, Welcome,
     name_of_claim, writable_paths,
 };
 use dhlrs_wire::{Refusal, RefusalKind};
@@ -140,7 +140,7 @@ fn permits_in(user: &Principal, store: &StoreName) -> impl Iterator<Item = Permi
         .map(|(right, path)| Permit {
             right,
             reaches_nodes: false,
-            places: vec![PermitPlace {
+            places: vec![PermitScope {
                 store: StoreSelector::One(store.clone()),
                 path,
             }],

@@ -133,13 +133,13 @@ pub(crate) enum Job {
         /// The value of [`Disk::recoveries`] when this job was sent. A commit group from before the last recovery is
         /// void, because its store was notified that the log failed.
         recoveries: u64,
-        ticket: u64,
+        commit_group: u64,
         records: Vec<Vec<u8>>,
         syncs: bool,
         attributions: AttributionBatch,
     },
     Checkpoint {
-        ticket: u64,
+        commit_group: u64,
         image: Box<Image>,
     },
     Prune {
@@ -147,9 +147,7 @@ pub(crate) enum Job {
         keeps_recent: bool,
     },
     /// A checkpoint was verified, so older files can be deleted.
-    Remove {
-        prunable: Prunable,
-    },
+    Remove { prunable: Prunable },
 }
 
 impl Disk {

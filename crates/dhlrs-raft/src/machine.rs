@@ -103,8 +103,8 @@ impl RaftStateMachine<Types> for Machine {
             let (bytes, id) = (entry_bytes(&entry) as u64, Some(entry.log_id));
             let (mut has_incarnation, mut has_new_membership) = (None, false);
             match entry.payload {
-                EntryPayload::Normal(ticket) if !ticket.records.is_empty() => {
-                    let (lead, records) = (ticket.lead, ticket.records);
+                EntryPayload::Normal(commit_group) if !commit_group.records.is_empty() => {
+                    let (lead, records) = (commit_group.lead, commit_group.records);
                     let changed = self.change(StrongInput::Committed { lead, records }).await;
                     has_incarnation = Some(changed.map_err(io::Error::other)?);
                     lock(&self.shared.checkpoints.state).bytes_since += bytes;

@@ -26,7 +26,7 @@ use crate::mutex::lock;
 use crate::network::Network;
 use crate::options::MemberOptions;
 use crate::protocol::message::{Answer, Call};
-use crate::protocol::raft_config::{MemberId, Ticket, random};
+use crate::protocol::raft_config::{CommitGroup, MemberId, random};
 use crate::report::roster::Roster;
 use crate::report::status::{MemberStatus, status};
 use crate::state::Shared;
@@ -348,7 +348,7 @@ impl Tasks {
     ) -> Result<Raft, RaftError> {
         let shared = self.shared.clone();
         let (to_machine, answers) = mpsc::channel(1);
-        let (proposal, proposals) = watch::channel(Ticket::default());
+        let (proposal, proposals) = watch::channel(CommitGroup::default());
         let (confirm, asked) = watch::channel(0);
         let serving = Serving {
             shared: shared.clone(),

@@ -2,8 +2,8 @@
 //! point, and the *tail* holds the events since.
 
 pub(crate) mod checkpoint;
+pub(crate) mod compaction_trial;
 pub(crate) mod compactor;
-pub(crate) mod mark_trial;
 pub(crate) mod marks;
 pub(crate) mod open_conflicts;
 pub(crate) mod pruning;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::nodes::{Child, Fields};
 use crate::log::block::BLOCK;
 use crate::log::causality::Step;
-use crate::log::control::{Control, MarkPoint, Opened};
+use crate::log::control::{CompactionPoint, Control, Opened};
 use crate::log::packed::Packed;
 use crate::log::recents::{Recent, Recents};
 use crate::log::tail::{Branch, Tail};
@@ -365,7 +365,7 @@ impl ReducerReader {
                 number,
                 greatest,
                 adds,
-            } => control?.marks.push(MarkPoint {
+            } => control?.marks.push(CompactionPoint {
                 number,
                 frontier: VersionVector::new(),
                 greatest,

@@ -47,7 +47,7 @@ mod tree;
 mod view;
 
 pub use compaction::checkpoint::CHECKPOINT_BYTES_MAX;
-pub use compaction::mark_trial::MarkTrial;
+pub use compaction::compaction_trial::CompactionTrial;
 pub use compaction::marks::CompactionStatus;
 pub use compaction::traces::Divergence;
 #[doc(hidden)]

@@ -113,15 +113,6 @@ impl Cluster {
         NodeIndex(index)
     }
 
-    /// Makes a node a client: its name is not announced. Takes effect at the node's next start.
-    pub fn make_client(&mut self, node: NodeIndex) {
-        if let Some(own) = self.nodes.get_mut(node.0) {
-            own.announced = false;
-        }
-        self.crash(node, Loss::Process);
-        self.restart(node);
-    }
-
     /// Adds a store to a node and opens it, now and at each restart.
     pub fn add_store(
         &mut self,

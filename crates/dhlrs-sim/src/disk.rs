@@ -18,7 +18,7 @@ const LOG_ID: [u8; 16] = [7; 16];
 #[derive(Debug)]
 pub(crate) enum Task {
     /// Confirm a commit group that was appended, after a sync if `syncs` is set.
-    Confirm { ticket: u64, syncs: bool },
+    Confirm { commit_group: u64, syncs: bool },
     /// Write a checkpoint.
     Checkpoint {
         position: LogPosition,
@@ -114,7 +114,7 @@ impl StoreDisk {
 
     pub(crate) fn append(
         &mut self,
-        ticket: u64,
+        commit_group: u64,
         records: &[Vec<u8>],
         syncs: bool,
     ) -> Result<(), StorageError> {
@@ -125,7 +125,7 @@ impl StoreDisk {
             true => log.append(records)?,
             false => log.append_deferred(records)?,
         };
-        self.positions.push_back((ticket, position));
+        self.positions.push_back((commit_group, position));
         if self.positions.len() > 4 {
             self.positions.pop_front();
         }
@@ -139,8 +139,12 @@ impl StoreDisk {
         }
     }
 
-    pub(crate) fn position_of(&self, ticket: u64) -> Option<LogPosition> {
-        let found = self.positions.iter().rev().find(|(own, _)| *own == ticket);
+    pub(crate) fn position_of(&self, commit_group: u64) -> Option<LogPosition> {
+        let found = self
+            .positions
+            .iter()
+            .rev()
+            .find(|(own, _)| *own == commit_group);
         found.map(|(_, position)| *position)
     }
 

@@ -421,14 +421,14 @@ mod tests {
 
     /// Without batching of inputs, the first write would always have a commit group of its own.
     #[test]
-    fn the_seed_chooses_how_many_writes_share_the_first_ticket() {
-        let answers_of_first_ticket = |seed| {
+    fn the_seed_chooses_how_many_writes_share_the_first_group() {
+        let answers_of_first_group = |seed| {
             let (storm, _) = after_a_burst(seed);
-            let tickets = storm.cluster.trace().split(" 0 durable ");
-            let mut answers = tickets.map(|lines| lines.matches(" 0 answer ").count());
+            let commit_groups = storm.cluster.trace().split(" 0 durable ");
+            let mut answers = commit_groups.map(|lines| lines.matches(" 0 answer ").count());
             answers.find(|count| *count > 0).unwrap()
         };
-        let counts: BTreeSet<usize> = (0..12).map(answers_of_first_ticket).collect();
+        let counts: BTreeSet<usize> = (0..12).map(answers_of_first_group).collect();
         assert!(counts.len() > 2, "{counts:?}");
     }
 

@@ -10,7 +10,7 @@ use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, ResolverOptions, Resolvers};
 use dhlrs_storage::{Blobs, MemoryVfs};
-use dhlrs_store::{Mirroring, Ruling};
+use dhlrs_store::{Mirroring, RuleConfig};
 
 use crate::cluster::Cluster;
 use crate::disk::StoreDisk;
@@ -44,7 +44,7 @@ pub(crate) struct Node {
     pub(crate) vfs: MemoryVfs,
     pub(crate) setups: BTreeMap<StoreName, Setup>,
     /// The settings of the node's rule stores.
-    pub(crate) rulings: BTreeMap<StoreName, Ruling>,
+    pub(crate) rulings: BTreeMap<StoreName, RuleConfig>,
     /// The settings of the node's mirrors.
     pub(crate) mirrorings: BTreeMap<StoreName, Mirroring>,
     /// The sync deadline in ms of each store that acknowledges writes before syncing.
@@ -176,7 +176,7 @@ impl Node {
             .clone()
             .map(|replication| (id, replication));
         let opened = match (self.rulings.get(name), self.mirrorings.get(name)) {
-            (Some(ruling), _) => engine.open_rules(config, resolvers()?, ruling.clone()),
+            (Some(rule_config), _) => engine.open_rules(config, resolvers()?, rule_config.clone()),
             (_, Some(mirroring)) => engine.open_mirror(config, resolvers()?, mirroring.clone()),
             _ => engine.open_store(config, resolvers()?),
         };

@@ -87,21 +87,23 @@ impl Cluster {
             Output::Announced { .. } => {}
             Output::Persist {
                 store,
-                ticket,
+                commit_group,
                 records,
                 syncs,
                 ..
-            } => self.persist(node, store, ticket, &records, syncs),
+            } => self.persist(node, store, commit_group, &records, syncs),
             Output::Checkpoint {
                 store,
-                ticket,
+                commit_group,
                 image,
             } => {
                 let Some(disk) = self.disk_mut(node, &store) else {
                     return;
                 };
-                let Some(position) = disk.position_of(ticket) else {
-                    let what = format!("a checkpoint of ticket {ticket}, which was not written");
+                let Some(position) = disk.position_of(commit_group) else {
+                    let what = format!(
+                        "a checkpoint of commit group {commit_group}, which was not written"
+                    );
                     return self.broken(node, what);
                 };
                 disk.tasks.push_back(Task::Checkpoint { position, image });
@@ -184,7 +186,7 @@ impl Cluster {
             } => self.prune_job(node, &store, job, &named, dry_run),
             Output::Call {
                 store,
-                errand,
+                outgoing,
                 function,
                 key,
                 arguments,
@@ -195,7 +197,7 @@ impl Cluster {
                     key,
                     arguments,
                 };
-                self.call_function(store, errand, call);
+                self.call_function(store, outgoing, call);
             }
             Output::Log { line, .. } => self.note(node.0, "log", line.as_bytes()),
             Output::Topic { message, .. } => self.heard_for_topic(node, message),
@@ -214,7 +216,7 @@ impl Cluster {
         &mut self,
         node: NodeIndex,
         store: StoreName,
-        ticket: u64,
+        commit_group: u64,
         records: &[Vec<u8>],
         syncs: bool,
     ) {
@@ -225,12 +227,16 @@ impl Cluster {
             );
         };
         if disk.is_out_of_order() {
-            let what = format!("store {store} persists ticket {ticket} while it is fenced");
+            let what =
+                format!("store {store} persists commit group {commit_group} while it is fenced");
             return self.broken(node, what);
         }
-        match disk.append(ticket, records, syncs) {
+        match disk.append(commit_group, records, syncs) {
             Ok(()) => {
-                disk.tasks.push_back(Task::Confirm { ticket, syncs });
+                disk.tasks.push_back(Task::Confirm {
+                    commit_group,
+                    syncs,
+                });
                 let delay_ms = self.dice.roll(3);
                 self.disk_soon(node, store, delay_ms);
             }
@@ -248,13 +254,23 @@ impl Cluster {
         };
         match disk.tasks.pop_front() {
             None => {}
-            Some(Task::Confirm { ticket, syncs }) => match disk.sync_if(syncs) {
+            Some(Task::Confirm {
+                commit_group,
+                syncs,
+            }) => match disk.sync_if(syncs) {
                 Ok(()) => {
                     let what = if syncs { "synced" } else { "written" };
-                    self.note(node.0, what, &ticket.to_le_bytes());
+                    self.note(node.0, what, &commit_group.to_le_bytes());
                     let at_ms = self.now_ms + self.dice.roll(2);
                     let store = store.clone();
-                    self.input_at(at_ms, node, Input::Durable { store, ticket });
+                    self.input_at(
+                        at_ms,
+                        node,
+                        Input::Durable {
+                            store,
+                            commit_group,
+                        },
+                    );
                 }
                 Err(error) => self.persist_failed(node, store.clone(), &error.to_string()),
             },
@@ -369,14 +385,6 @@ impl Cluster {
             self.input_at(at_ms, to, Input::Link(LinkInput::Frame { link, bytes }));
         }
     }
-
-    /// Returns the wire that carries a link.
-    #[must_use]
-    pub fn wire_of(&self, link: LinkId) -> Option<WireId> {
-        self.connections
-            .get(&link.get())
-            .map(|connection| connection.wire)
-    }
 }
 
 fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
@@ -399,7 +407,7 @@ fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
         | Input::Close
         | Input::ShutDown => ("call", Vec::new()),
         Input::Recovered { .. } => ("recovered", Vec::new()),
-        Input::Durable { ticket, .. } => ("durable", ticket.to_le_bytes().to_vec()),
+        Input::Durable { commit_group, .. } => ("durable", commit_group.to_le_bytes().to_vec()),
         Input::PersistFailed { message, .. } => ("persist failed", message.clone().into_bytes()),
         Input::Checkpointed { .. } => ("checkpointed", Vec::new()),
         Input::Resolved { .. } => ("resolved", Vec::new()),

@@ -3,7 +3,7 @@
 use dhlrs_engine::Input;
 use dhlrs_expr::{Fields, Outcome};
 use dhlrs_path::StoreName;
-use dhlrs_store::{ErrandId, Mirroring, Ruling};
+use dhlrs_store::{Mirroring, OutgoingId, RuleConfig};
 
 use crate::cluster::Cluster;
 use crate::node::NodeIndex;
@@ -33,13 +33,13 @@ impl Cluster {
         &mut self,
         node: NodeIndex,
         store: &str,
-        ruling: Ruling,
+        rule_config: RuleConfig,
         setup: impl Fn(&mut dhlrs_store::Config) + 'static,
     ) {
         if let Some(own) = self.nodes.get_mut(node.0)
             && let Ok(name) = store.parse()
         {
-            own.rulings.insert(name, ruling);
+            own.rulings.insert(name, rule_config);
         }
         self.add_store(node, store, setup);
     }
@@ -66,7 +66,7 @@ impl Cluster {
         &self.rule_calls
     }
 
-    pub(crate) fn call_function(&mut self, store: StoreName, errand: ErrandId, call: RuleCall) {
+    pub(crate) fn call_function(&mut self, store: StoreName, outgoing: OutgoingId, call: RuleCall) {
         self.note(call.node.0, "function", call.key.as_bytes());
         let outcome = match self.dice.chance(FAILS_PERCENT) {
             true => Outcome::NoAnswer {
@@ -79,7 +79,7 @@ impl Cluster {
         let at_ms = self.now_ms + self.dice.roll(ANSWERS_MS_MAX);
         let called = Input::Called {
             store,
-            errand,
+            outgoing,
             outcome,
         };
         self.input_at(at_ms, call.node, called);

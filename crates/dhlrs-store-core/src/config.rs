@@ -46,9 +46,9 @@ pub struct Forward {
 pub const GOSSIP_INTERVAL_MS: u64 = 10_000;
 
 /// Default number of events after which the root-key node compacts a store's history.
-pub const MARK_EVENTS: u64 = 1_000;
-/// Default time in ms after which the root-key node compacts history, even with fewer than `MARK_EVENTS` new events.
-pub const MARK_INTERVAL_MS: u64 = 600_000;
+pub const COMPACTION_EVENTS: u64 = 1_000;
+/// Default time in ms after which the root-key node compacts history, even with fewer than `COMPACTION_EVENTS` new events.
+pub const COMPACTION_INTERVAL_MS: u64 = 600_000;
 
 /// Which processes order the writes of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,10 +129,10 @@ pub struct ControlKeeper {
     /// only browsers are evicted automatically, after 30 days.
     pub evict_after_ms: Option<u64>,
     /// The number of events after which the root-key node compacts history. The threshold is higher for a store with
-    /// many bag nodes. See [`MARK_EVENTS`].
+    /// many bag nodes. See [`COMPACTION_EVENTS`].
     pub mark_events: u64,
     /// Time in ms after which the root-key node compacts history, even with fewer than `mark_events` new events; see
-    /// [`MARK_INTERVAL_MS`].
+    /// [`COMPACTION_INTERVAL_MS`].
     pub mark_interval_ms: u64,
     /// How long the root-key node listens for an existing control log before it creates a new log, in ms. The wait ends
     /// early when a neighbour reports that no log exists. 0: no wait.
@@ -151,8 +151,8 @@ impl ControlKeeper {
             signer,
             admins: Vec::new(),
             evict_after_ms: None,
-            mark_events: MARK_EVENTS,
-            mark_interval_ms: MARK_INTERVAL_MS,
+            mark_events: COMPACTION_EVENTS,
+            mark_interval_ms: COMPACTION_INTERVAL_MS,
             listen_first_ms: 0,
             adopts_by_itself: false,
         }

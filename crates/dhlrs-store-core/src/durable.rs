@@ -3,6 +3,9 @@
 pub mod answer;
 pub mod checkpoint;
 pub mod chunk;
+pub mod commit_group;
+#[cfg(feature = "replicated")]
+pub mod compaction_checkpoint;
 pub mod cursor;
 pub mod deadline;
 pub mod draft;
@@ -11,8 +14,6 @@ pub mod freshness;
 pub mod gap;
 pub mod image;
 pub mod lineage;
-#[cfg(feature = "replicated")]
-pub mod mark_checkpoint;
 pub mod mirror;
 pub mod record;
 pub mod replica;
@@ -23,5 +24,4 @@ pub mod session;
 #[cfg(feature = "replicated")]
 pub mod stored_run;
 pub mod sync_schedule;
-pub mod ticket;
 pub mod watches;

@@ -7,7 +7,7 @@ pub enum StrongFault {
     /// A member validates writes before an empty entry has settled the earlier entries.
     NoEmptyEntry,
     /// A member proposes a commit group of an earlier leadership term.
-    OldTicketProposed,
+    OldGroupProposed,
     /// A former leader keeps the counters of the commit groups that it rolls back.
     CountersKept,
     /// A read uses the local replica without the leader's confirmation.
@@ -81,7 +81,7 @@ pub enum MirrorFault {
     /// The source does not report the old path of a moved node.
     OldPathKept,
     /// A mirror's age does not include the age of its source.
-    OriginalsAgeIgnored,
+    SourceAgeIgnored,
     /// A new age takes effect before its revisions are published.
     AgeTooEarly,
     /// A new leader reacts without waiting for the newest facts and records.

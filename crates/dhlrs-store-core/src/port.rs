@@ -30,7 +30,7 @@ use crate::port::attribution::AttributionBatch;
 use crate::port::provenance::WholeState;
 use crate::port::strong::{StrongInput, StrongOutput};
 use crate::port::work::{Work, Worked};
-use crate::request::{Caller, ErrandId, RequestId};
+use crate::request::{Caller, OutgoingId, RequestId};
 
 /// An event or a request that a store handles.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub enum Input {
     /// The receiver of the watch that request `id` began has room for `changes` more changes.
     Credit { id: RequestId, changes: u32 },
     /// The commit group is on disk.
-    Durable { ticket: u64 },
+    Durable { commit_group: u64 },
     /// A write or sync of the log failed, so the commit group may or may not be on disk. The store is fenced until its log is
     /// recovered.
     PersistFailed { message: String },
@@ -66,7 +66,10 @@ pub enum Input {
         result: Result<Content, ResolveError>,
     },
     /// The answer to a request that the store itself has made.
-    ErrandDone { errand: ErrandId, result: Answer },
+    OutgoingAnswered {
+        outgoing: OutgoingId,
+        result: Answer,
+    },
     /// A message or link event from a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
@@ -85,7 +88,10 @@ pub enum Input {
     /// A message from the Raft group of a strong store.
     Strong(StrongInput),
     /// A [`Reacting::Call`] has ended.
-    Called { errand: ErrandId, outcome: Outcome },
+    Called {
+        outgoing: OutgoingId,
+        outcome: Outcome,
+    },
     /// Time has passed: the store does whatever has become due.
     Tick,
 }
@@ -122,10 +128,10 @@ pub struct Source {
 /// A reaction of a rule store.
 #[derive(Clone, Debug)]
 pub enum Reacting {
-    /// Write to a store of this process, then pass in [`Input::ErrandDone`](crate::Input::ErrandDone).
+    /// Write to a store of this process, then pass in [`Input::OutgoingAnswered`](crate::Input::OutgoingAnswered).
     Write {
         /// The request id, which the answer carries.
-        errand: ErrandId,
+        outgoing: OutgoingId,
         /// The store to write to.
         store: StoreName,
         /// The edits. Either all are applied, or none.
@@ -143,7 +149,7 @@ pub enum Reacting {
     /// Call a function, then pass in [`Input::Called`](crate::Input::Called).
     Call {
         /// The call id, which the outcome carries.
-        errand: ErrandId,
+        outgoing: OutgoingId,
         /// The name of the function.
         function: String,
         /// Identifies the call. A retry of the call has the same key, so that the function can detect the duplicate.
@@ -210,7 +216,7 @@ pub enum Output {
     /// Append these records to the log as one unit, sync if `syncs` is set, then pass in [`Input::Durable`]. At most
     /// one commit group is in flight.
     Persist {
-        ticket: u64,
+        commit_group: u64,
         records: Vec<Vec<u8>>,
         syncs: bool,
         attributions: AttributionBatch,
@@ -218,7 +224,7 @@ pub enum Output {
     /// Write this checkpoint in place of any extra one, then pass in [`Input::Checkpointed`].
     Checkpoint {
         /// The last commit group that the checkpoint covers.
-        ticket: u64,
+        commit_group: u64,
         /// The content, which the driver encodes while it writes.
         image: Box<Image>,
     },
@@ -236,8 +242,8 @@ pub enum Output {
     /// Stop this call of a resolver: no read waits for its result any more.
     CancelResolve(FlightId),
     /// Send a request to another store. The store itself numbers and retries such requests.
-    Errand {
-        errand: ErrandId,
+    OutgoingRequest {
+        outgoing: OutgoingId,
         target: StoreAddress,
         request: Request,
         timeout_ms: u64,
@@ -267,9 +273,9 @@ pub enum Output {
     Work(Work),
     /// The answer to this request waits for an [`Output::Work`], so it can take longer than a usual timeout.
     Prolonged(RequestId),
-    /// Write the records of rules to a strong store of this process, then pass in [`Input::ErrandDone`].
+    /// Write the records of rules to a strong store of this process, then pass in [`Input::OutgoingAnswered`].
     Records {
-        errand: ErrandId,
+        outgoing: OutgoingId,
         store: StoreName,
         /// The edits. Each edit may fail independently.
         edits: Vec<GuardedEdit>,

@@ -18,7 +18,7 @@ pub struct RequestId(pub u64);
 
 /// Identifies a request that the store itself has made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ErrandId(pub u64);
+pub struct OutgoingId(pub u64);
 
 /// The process that makes a request, and how its request reached this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,7 +127,7 @@ pub enum KindRequest {
     Attributions(Vec<HistoryCursor>),
     SignedAttributions(AttributionsWanted),
     Control(Box<ControlRequest>),
-    MarkCheckpoint {
+    CompactionCheckpoint {
         mark: u64,
         piece: Option<u32>,
     },

@@ -24,13 +24,13 @@ use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision};
 
 use crate::config::Config;
 use crate::durable::checkpoint::Checkpointing;
+use crate::durable::commit_group::CommitGroups;
 use crate::durable::freshness::Standing;
 use crate::durable::record::Record;
-use crate::durable::ticket::Tickets;
 use crate::port::kept_log::LogSource;
 use crate::port::memory::MemoryState;
 use crate::port::{Output, Outputs, Source};
-use crate::request::{ErrandId, RequestId};
+use crate::request::{OutgoingId, RequestId};
 use crate::state::attributions::Attributions;
 use crate::state::checks::Checks;
 use crate::state::emitted::Emitted;
@@ -46,7 +46,7 @@ pub struct State {
     pub phase: Phase,
     pub head: Head,
     pub published: Published,
-    pub tickets: Tickets,
+    pub commit_groups: CommitGroups,
     /// Sessions whose closure is not logged yet. A closure is logged with the next record, so that it needs no separate
     /// sync. If a closure is lost, the session is evicted later.
     pub(crate) closed_sessions: Vec<[u8; 16]>,
@@ -85,7 +85,7 @@ pub struct State {
     pub policies: Policies,
     pub names: Names,
     /// The sequence number of the last outgoing request.
-    last_errand: u64,
+    last_outgoing_id: u64,
 }
 
 /// The URLs and the topics through which a process looks for other replicas.
@@ -131,7 +131,7 @@ impl State {
                 standing: Standing::default(),
             },
             head,
-            tickets: Tickets::new(),
+            commit_groups: CommitGroups::new(),
             closed_sessions: Vec::new(),
             emitted: Emitted::default(),
             checks: Checks::default(),
@@ -153,7 +153,7 @@ impl State {
             memory: MemoryState::default(),
             policies: Policies::default(),
             names: Names::new(config.entropy),
-            last_errand: 0,
+            last_outgoing_id: 0,
             config,
         }
     }
@@ -195,7 +195,7 @@ impl State {
 
     /// Returns the last published revision that a power cut cannot roll back.
     pub fn synced_revision(&self) -> u64 {
-        let unsynced = self.tickets.unsynced.as_ref();
+        let unsynced = self.commit_groups.unsynced.as_ref();
         unsynced.map_or(self.published.revision, |unsynced| unsynced.after_revision)
     }
 
@@ -217,7 +217,7 @@ impl State {
     pub fn takes_more(&self, id: RequestId, out: &mut Outputs) -> bool {
         let refusal = if !self.is_open() {
             self.unavailable()
-        } else if self.tickets.is_full()
+        } else if self.commit_groups.is_full()
             || !self.emitted.is_empty()
             || matches!(self.head.deadlines.sweep, deadlines::Sweep::Removing(_))
         {
@@ -246,7 +246,7 @@ impl State {
         }
         self.head.note_time_of(record);
         match record.encode() {
-            Ok(bytes) => self.tickets.log(bytes),
+            Ok(bytes) => self.commit_groups.log(bytes),
             // `Room` has already checked the size of each write, so this is an internal error. A change that cannot be
             // logged must not be acknowledged.
             Err(error) => self.defect = Some(error.to_string()),
@@ -255,11 +255,11 @@ impl State {
 
     /// Logs the time and the principal of the write whose records follow, unless the open commit group has them already.
     pub fn log_writer(&mut self, wall_ms: u64, makes_revision: bool) {
-        let ticket = self.tickets.number();
+        let commit_group = self.commit_groups.number();
         if self.config.logged
-            && let Some(writer) = self
-                .attributions
-                .next_writer(ticket, wall_ms, makes_revision)
+            && let Some(writer) =
+                self.attributions
+                    .next_writer(commit_group, wall_ms, makes_revision)
         {
             self.log_and_replay(Record::Writer(writer));
         }
@@ -290,9 +290,9 @@ impl State {
     }
 
     /// Allocates an id for an outgoing request.
-    pub const fn next_errand(&mut self) -> ErrandId {
-        self.last_errand += 1;
-        ErrandId(self.last_errand)
+    pub const fn next_outgoing_id(&mut self) -> OutgoingId {
+        self.last_outgoing_id += 1;
+        OutgoingId(self.last_outgoing_id)
     }
 
     /// Handles a request for a checkpoint. The answer is sent when the checkpoint is on disk.
@@ -301,7 +301,7 @@ impl State {
             return;
         }
         match self.checkpoint.ask(&self.config, id, self.head.revision) {
-            Some(result) => self.tickets.answer(id, result),
+            Some(result) => self.commit_groups.answer(id, result),
             // A checkpoint is taken only with a commit group that goes to disk, so the commit group needs a record.
             None => self.log(&Record::Materialised(Vec::new())),
         }
@@ -312,15 +312,18 @@ impl State {
     /// certainly not been applied.
     pub fn fence(&mut self, why: String, out: &mut Outputs) {
         self.phase = Phase::Fenced { why };
-        self.give_up_tickets(&self.unavailable(), out);
+        self.give_up_commit_groups(&self.unavailable(), out);
         out.push(Output::Warning(self.why_unavailable()));
     }
 
     /// Drops both commit groups, and answers their requests with this refusal.
-    pub fn give_up_tickets(&mut self, unavailable: &Refusal, out: &mut Outputs) {
+    pub fn give_up_commit_groups(&mut self, unavailable: &Refusal, out: &mut Outputs) {
         self.attributions.give_up();
-        let (out_ticket, gathering) = self.tickets.fail();
-        for (id, _) in out_ticket.into_iter().flat_map(|ticket| ticket.answers) {
+        let (in_flight_group, gathering) = self.commit_groups.fail();
+        for (id, _) in in_flight_group
+            .into_iter()
+            .flat_map(|commit_group| commit_group.answers)
+        {
             let result = Err(unavailable.clone().with_unknown_outcome());
             out.push(Output::Answer { id, result });
         }

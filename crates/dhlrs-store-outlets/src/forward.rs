@@ -51,12 +51,12 @@ use dhlrs_path::{NodeName, Pattern, StoreAddress};
 use dhlrs_store_core::config::outlets::{ForwardMode, OutletOptions};
 use dhlrs_store_core::config::shard::Shard;
 use dhlrs_store_core::config::{Authority, Config, FORWARD_LOG_BYTES_MAX};
+use dhlrs_store_core::durable::commit_group::{Batch, Trees};
 use dhlrs_store_core::durable::cursor::Cursors;
 use dhlrs_store_core::durable::gap::Goal;
 use dhlrs_store_core::durable::session::SessionId;
-use dhlrs_store_core::durable::ticket::{Batch, Trees};
 use dhlrs_store_core::port::Revised;
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::serving::records::Recorded;
 use dhlrs_store_core::state::head::Head;
 use dhlrs_wire::Revision;
@@ -77,7 +77,7 @@ pub struct Forwards {
     list: Vec<Running>,
     pub publishing: Vec<Publishing>,
     /// The requests in flight, each with the index of its forward.
-    pub errands: BTreeMap<ErrandId, (usize, Errand)>,
+    pub outgoing_requests: BTreeMap<OutgoingId, (usize, OutgoingRequest)>,
     spooling: Spooling,
     pub setting: Setting,
     /// The time of the store's current input.
@@ -122,7 +122,7 @@ pub enum Duty {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub enum Errand {
+pub enum OutgoingRequest {
     Open,
     /// Messages with consecutive counters, in one request.
     Messages {
@@ -157,7 +157,7 @@ impl Forwards {
         let mut forwards = Self {
             list: config.forwards.iter().map(new).collect(),
             publishing: Vec::new(),
-            errands: BTreeMap::new(),
+            outgoing_requests: BTreeMap::new(),
             spooling: Spooling::default(),
             setting: Setting {
                 duty,
@@ -328,11 +328,11 @@ impl Forwards {
 
     /// Returns the cursors for a checkpoint of head. `untold` contains head's latest changes, which subscribers have
     /// not been notified of yet.
-    pub fn cursors_for_image(&self, head: &Head, untold: &[Batch]) -> Cursors {
+    pub fn cursors_for_image(&self, head: &Head, unnotified: &[Batch]) -> Cursors {
         let mut cursors = head.cursors();
         for running in &self.list {
             if let Some(cursor) = cursors.forwards.get_mut(&running.outlet.id) {
-                cursor.needs_older = running.last_revision(untold);
+                cursor.needs_older = running.last_revision(unnotified);
             }
         }
         // Skip publications that use the spool. After a restart, the checkpoint's cursor determines which spooled
@@ -342,7 +342,7 @@ impl Forwards {
             .iter()
             .filter(|own| !own.outlet.backlog.is_spooled);
         for publishing in unspooled {
-            let cursor = publishing.cursor_for_image(head.revision, untold);
+            let cursor = publishing.cursor_for_image(head.revision, unnotified);
             cursors
                 .topics
                 .extend(cursor.map(|cursor| (publishing.outlet.id, cursor)));
@@ -353,7 +353,7 @@ impl Forwards {
     /// Closes the current chunks at a checkpoint's revision, which is the last revision added to the backlogs.
     pub fn cut_at(&mut self, revision: u64) {
         for publishing in &mut self.publishing {
-            publishing.mark_checkpoint(revision);
+            publishing.compaction_checkpoint(revision);
         }
         self.outlets_mut().for_each(|outlet| outlet.backlog.seal());
     }
@@ -374,9 +374,9 @@ impl Forwards {
     }
 
     /// Records the cursors in a commit group that is being written to disk.
-    pub fn note_sealed(&mut self, ticket: u64, head: &Head) {
+    pub fn note_sealed(&mut self, commit_group: u64, head: &Head) {
         self.outlets_mut()
-            .for_each(|outlet| outlet.note_sealed(ticket, head));
+            .for_each(|outlet| outlet.note_sealed(commit_group, head));
     }
 
     /// Records a new link. If the link leads to a forward's target, the target may have been restored while it was

@@ -43,10 +43,10 @@ pub struct Mirroring {
 
 impl Mirroring {
     /// Mirrors the bag node at this address, and its descendants.
-    pub fn of(original: &Address) -> Self {
+    pub fn of(source_address: &Address) -> Self {
         Self {
-            addresses: vec![original.store().clone()],
-            path: original.path().borrowed().into_owned(),
+            addresses: vec![source_address.store().clone()],
+            path: source_address.path().borrowed().into_owned(),
             every_ms: 0,
         }
     }
@@ -122,9 +122,9 @@ enum Phase {
     Paused(u64),
     Asking(Asking),
     Writing(PendingAnswer),
-    /// The answer is in the commit group `ticket`. The next poll follows `pause_ms` after its release.
+    /// The answer is in the commit group `commit_group`. The next poll follows `pause_ms` after its release.
     Storing {
-        ticket: u64,
+        commit_group: u64,
         pause_ms: u64,
     },
 }
@@ -227,16 +227,17 @@ impl Mirror {
         if self.is_writing {
             return owned::order(state, intent, revision, room);
         }
-        let (own, original) = (&state.config.name, self.original());
-        let message =
-            format!("{own} is a mirror, and accepts no writes: write to its source, {original}");
+        let (own, source_address) = (&state.config.name, self.source_address());
+        let message = format!(
+            "{own} is a mirror, and accepts no writes: write to its source, {source_address}"
+        );
         Err(Refusal::new(RefusalKind::Invalid, message))
     }
 
     /// Returns the refusal of a read while the mirror is incomplete.
     pub fn incomplete(&self, state: &State) -> Refusal {
-        let (own, original) = (&state.config.name, self.original());
-        let mut message = format!("the mirror {own} has no complete copy of {original} yet");
+        let (own, source_address) = (&state.config.name, self.source_address());
+        let mut message = format!("the mirror {own} has no complete copy of {source_address} yet");
         if let Some(error) = self.health.present_error() {
             message = format!("{message}: {error}");
         }
@@ -250,7 +251,7 @@ impl Mirror {
             .filter(|_| !self.health.is_in_circle)
     }
 
-    fn original(&self) -> &str {
+    fn source_address(&self) -> &str {
         self.options.addresses.first().map_or("", String::as_str)
     }
 
@@ -259,7 +260,9 @@ impl Mirror {
     pub fn go_on(&mut self, state: &mut State, now: Time, out: &mut Outputs) -> Option<Concluded> {
         if let Phase::Writing(answer) = &mut self.phase {
             if !answer.intents.is_empty() {
-                let edits = answer.intents.pop_front_if(|_| !state.tickets.is_full())?;
+                let edits = answer
+                    .intents
+                    .pop_front_if(|_| !state.commit_groups.is_full())?;
                 // A crash may leave only a part of the answer in the log.
                 if self.mirrored.take().is_some() {
                     state.log(&Record::Mirrored(None));
@@ -278,14 +281,20 @@ impl Mirror {
                 state.log(&Record::Mirrored(self.mirrored));
             }
             (self.since, self.lacks_order) = (Some(revision), false);
-            let (ticket, mut pause_ms) = (state.tickets.number(), 0);
+            let (commit_group, mut pause_ms) = (state.commit_groups.number(), 0);
             if !answer.has_more {
                 (self.up_to_date, pause_ms) = (answer.up_to_date, self.options.every_ms);
             }
-            self.phase = Phase::Storing { ticket, pause_ms };
+            self.phase = Phase::Storing {
+                commit_group,
+                pause_ms,
+            };
         }
-        if let Phase::Storing { ticket, pause_ms } = self.phase
-            && (ticket <= state.tickets.released() || state.tickets.is_idle())
+        if let Phase::Storing {
+            commit_group,
+            pause_ms,
+        } = self.phase
+            && (commit_group <= state.commit_groups.released() || state.commit_groups.is_idle())
         {
             out.extend(self.health.published(now, self.up_to_date));
             self.phase = Phase::Paused(now.monotonic_ms.saturating_add(pause_ms));

@@ -104,7 +104,9 @@ impl<'a, 'c> Exchange<'a, 'c> {
         for output in outputs {
             match output {
                 // The message joins the commit group, so everything that it refers to is on disk before it is sent.
-                FeedOutput::Send { link, bytes } => recorder.cx.state.tickets.send(link, bytes),
+                FeedOutput::Send { link, bytes } => {
+                    recorder.cx.state.commit_groups.send(link, bytes)
+                }
                 FeedOutput::Store(new) => {
                     leave_if_overtaken(recorder, &new);
                     bytes += new.run.bytes().len();

@@ -8,7 +8,7 @@ use dhlrs_feed::{
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::Reducer;
 use dhlrs_store_core::config::ControlKeeper;
-use dhlrs_store_core::durable::mark_checkpoint::join;
+use dhlrs_store_core::durable::compaction_checkpoint::join;
 
 use crate::parts::feeds::Feeds;
 use crate::parts::grants::Grants;
@@ -146,7 +146,7 @@ impl Ledger<'_> {
         let ends = log.grants().filter_map(|(feed, grant)| {
             let end = match self.feeds {
                 Feeds::Gossiping(anti_entropy) if Some(feed.author) == own => {
-                    let heard = anti_entropy.heard_upto(feed);
+                    let heard = anti_entropy.acknowledged_upto(feed);
                     set.end_upto(feed, self.reducer.reduced_upto(feed).min(heard))?
                 }
                 _ => self.reduced_end(feed)?,
@@ -177,10 +177,10 @@ impl Ledger<'_> {
         let Some(keeper) = self.keeper else {
             return false;
         };
-        let events = self.reducer.compaction().events_since_mark();
+        let events = self.reducer.compaction().events_since_compaction();
         let much = keeper.mark_events.max(nodes / NODES_AN_EVENT);
         (events >= much && has_cooled_down || since_ms >= keeper.mark_interval_ms)
-            && self.reducer.compaction().wants_mark()
+            && self.reducer.compaction().wants_compaction()
     }
 
     /// Returns the time in ms since the newest compaction point, or else since the first control record. `None`: there is

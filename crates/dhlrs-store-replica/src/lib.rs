@@ -46,7 +46,7 @@ mod view;
 mod warnings;
 
 pub use control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
-pub use old_replica::OldCopy;
+pub use old_replica::OldReplica;
 pub use queries::past_events::PastEvents;
 pub use reapplication::APPLY_REASON;
 pub use recorder::ReplicaContext;
@@ -56,4 +56,4 @@ pub use replicated::Replicated;
 pub use replicated::status::records_view;
 pub use salvage::Salvage;
 pub use view::ReplicaView;
-pub use view::peers::{CutOff, ReturnProgress};
+pub use view::peers::{CutOff, RejoinProgress};

@@ -17,7 +17,7 @@ use crate::salvage::Salvage;
 
 /// An old replica, loaded from its log, together with its author key.
 #[derive(Debug)]
-pub struct OldCopy(Box<Replica>);
+pub struct OldReplica(Box<Replica>);
 
 /// The result of a comparison.
 #[derive(Default)]
@@ -37,7 +37,7 @@ enum Transaction {
     Compacted(u64),
 }
 
-impl OldCopy {
+impl OldReplica {
     pub fn new(mut replica: Replica, bag: &Bag) -> Self {
         drop_overtaken(&mut replica, bag, false);
         move_adds(&mut replica);

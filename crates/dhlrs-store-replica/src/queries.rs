@@ -68,7 +68,7 @@ impl RequestHandler<'_, '_> {
         let replica = &mut *exchange.recorder.replica;
         let state = &mut *exchange.recorder.cx.state;
         let id = queued.id;
-        let waits_for_disk = !matches!(queued.request, KindRequest::MarkCheckpoint { .. });
+        let waits_for_disk = !matches!(queued.request, KindRequest::CompactionCheckpoint { .. });
         if waits_for_disk && !state.takes_more(id, exchange.out) {
             return;
         }
@@ -105,7 +105,7 @@ impl RequestHandler<'_, '_> {
                 lane,
                 other_tree(replica, &reads.spans, state, &caller, *read),
             ),
-            (Some(lane), KindRequest::MarkCheckpoint { mark, piece }) => {
+            (Some(lane), KindRequest::CompactionCheckpoint { mark, piece }) => {
                 (lane, encoded_checkpoint(replica, state, mark, piece))
             }
             (_, request) => return self.answer_short(id, &caller, request),
@@ -135,7 +135,7 @@ impl RequestHandler<'_, '_> {
         let recorder = &mut exchange.recorder;
         let is_control = matches!(request, KindRequest::Control(_));
         let result = match request {
-            KindRequest::MarkCheckpoint { mark, piece } => {
+            KindRequest::CompactionCheckpoint { mark, piece } => {
                 let served = &mut self.reads.served;
                 return served.serve(recorder.now, id, (mark, piece), exchange.out);
             }
@@ -159,7 +159,7 @@ impl RequestHandler<'_, '_> {
             KindRequest::Read(read) => read_named_view(recorder, caller, *read),
             KindRequest::Control(request) => answer_control(exchange, caller, *request),
         };
-        exchange.recorder.cx.state.tickets.answer(id, result);
+        exchange.recorder.cx.state.commit_groups.answer(id, result);
         if is_control {
             self.follower.follow(exchange);
         }
@@ -201,7 +201,7 @@ impl RequestHandler<'_, '_> {
                 return self.reads.served.serve(now, id, (mark, piece), out);
             }
         };
-        cx.state.tickets.answer(id, Ok(reply));
+        cx.state.commit_groups.answer(id, Ok(reply));
     }
 }
 
@@ -222,7 +222,7 @@ fn lane_of(
             (state.attributions.source.is_some()).then_some(Lane::Attributions)
         }
         KindRequest::Read(read) => trees::lane_of(reducer, &state.head.bag, read),
-        KindRequest::MarkCheckpoint { mark, .. } => {
+        KindRequest::CompactionCheckpoint { mark, .. } => {
             (!served.has(*mark)).then_some(Lane::Checkpoint)
         }
         KindRequest::Drafts(_) | KindRequest::Control(_) => None,

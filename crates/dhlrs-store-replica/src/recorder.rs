@@ -151,7 +151,7 @@ impl<'a, 'c> Recorder<'a, 'c> {
     pub(crate) fn note_signed(&mut self, runs: Vec<Run>) {
         for run in runs {
             self.note_unheard(&run);
-            self.cx.state.tickets.signed(run);
+            self.cx.state.commit_groups.signed(run);
         }
     }
 
@@ -159,7 +159,7 @@ impl<'a, 'c> Recorder<'a, 'c> {
         if let Some(sealed) = self.replica.seal(self.now) {
             self.note_unheard(&sealed.run);
             self.cx.state.log(&Record::Sealed(sealed.record));
-            self.cx.state.tickets.signed(sealed.run);
+            self.cx.state.commit_groups.signed(sealed.run);
         }
     }
 

@@ -11,7 +11,7 @@ use dhlrs_store_core::state::State;
 
 use crate::drafts::returned::arrived_drafts;
 use crate::membership::Standing;
-use crate::old_replica::{Differences, OldCopy};
+use crate::old_replica::{Differences, OldReplica};
 use crate::parts::drafts::DraftSet;
 use crate::parts::feeds::Feeds;
 use crate::reapplication::{PART_BYTES, parts_of, write_drafts};
@@ -27,7 +27,7 @@ const SEARCH_MS_MIN: u64 = 200;
 pub(crate) struct Rejoin {
     /// The old replicas that were not compared yet, the oldest first. `None`: the driver has not supplied any old
     /// replicas.
-    pub(crate) old_replicas: Option<Vec<OldCopy>>,
+    pub(crate) old_replicas: Option<Vec<OldReplica>>,
     /// The revision at the last search for drafts whose changes peers have already delivered.
     searched_revision: u64,
     /// Monotonic time in ms before which there is no further search.
@@ -87,7 +87,7 @@ impl Rejoin {
         (is_decided || state.is_read_only)
             && anti_entropy.has_all_of_a_peer()
             && log.is_none_or(|log| log.number() == replica.reducer.control_number())
-            && !state.tickets.is_full()
+            && !state.commit_groups.is_full()
     }
 
     /// Compares the next old replica. If the differences exceed the commit group, a later call finds the rest.
@@ -101,7 +101,7 @@ impl Rejoin {
         let mut written = 0;
         for (list, is_safe) in [(again, !recorder.cx.state.is_read_only), (drafts, false)] {
             for mut part in parts_of(list) {
-                if recorder.cx.state.tickets.is_full() {
+                if recorder.cx.state.commit_groups.is_full() {
                     return;
                 }
                 if is_safe {
@@ -121,7 +121,7 @@ impl Rejoin {
 
     /// Returns the next old replica to compare. The newest is compared first, so that an older replica cannot turn the
     /// newest replica's writes into drafts.
-    fn next_old_replica(&self) -> Option<&OldCopy> {
+    fn next_old_replica(&self) -> Option<&OldReplica> {
         self.old_replicas.as_ref()?.last()
     }
 }

@@ -12,12 +12,12 @@ use std::collections::VecDeque;
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{FeedInput, FeedLinkId, Run};
-use dhlrs_store_core::durable::mark_checkpoint::NextMark;
+use dhlrs_store_core::durable::compaction_checkpoint::NextCompaction;
 use dhlrs_store_core::kinds::neighbours::{Met, Neighbours};
 use dhlrs_store_core::port::long_read::Computed;
 use dhlrs_store_core::port::memory::MemoryPressure;
 use dhlrs_store_core::port::{Gossip, Outputs};
-use dhlrs_store_core::request::{Caller, ErrandId, KindRequest, RequestId};
+use dhlrs_store_core::request::{Caller, KindRequest, OutgoingId, RequestId};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Answer, Problem, ProblemKind, Refusal};
 
@@ -129,7 +129,7 @@ impl Replicated {
                 own.confirmed = own.confirmed_ends(&self.replica.feeds).collect();
                 FeedInput::Closed { link }
             }
-            Gossip::Received { link, bytes } if !cx.state.tickets.is_full() => {
+            Gossip::Received { link, bytes } if !cx.state.commit_groups.is_full() => {
                 FeedInput::Received { link, bytes }
             }
             Gossip::Received { .. } => return,
@@ -179,7 +179,7 @@ impl Replicated {
         // A compaction needs the acknowledgement of each writer, which follows that writer's other events. Replicas that
         // become full together would wait for each other, so these events may use the headroom.
         let awaits_compaction =
-            || self.can_compact() && self.replica.reducer.compaction().wants_mark();
+            || self.can_compact() && self.replica.reducer.compaction().wants_compaction();
         state.is_leaving
             || state.memory.pressure == MemoryPressure::Full
                 && (state.memory.is_exhausted || !awaits_compaction())
@@ -259,7 +259,7 @@ impl Replicated {
         retry_join(&mut exchange);
         // After a large write, start the disk write before freeing unused memory. The next tick is due at once, and
         // frees the memory while the disk works.
-        if !(cx.state.tickets.is_due() && self.replica.reducer.has_grown()) {
+        if !(cx.state.commit_groups.is_due() && self.replica.reducer.has_grown()) {
             self.replica.reducer.shrink();
         }
         if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
@@ -274,7 +274,7 @@ impl Replicated {
                 self.slow_beacon_ms = now.monotonic_ms;
             }
             for (link, _) in (cx.neighbours.iter()).filter(|(_, met)| is_for_all || !met.is_slow) {
-                cx.state.tickets.send(*link, beacon.clone());
+                cx.state.commit_groups.send(*link, beacon.clone());
             }
         }
         if (self.held_until_ms(now)).is_some_and(|at| at <= now.monotonic_ms) {
@@ -367,25 +367,25 @@ impl Replicated {
     }
 
     /// Handles the answer to a request for a checkpoint.
-    pub fn joining_answered(
+    pub fn take_checkpoint_answer(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         result: &Answer,
         out: &mut Outputs,
     ) {
         let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
         let mut exchange = Exchange::new(recorder, &mut self.inbound, out);
-        handle_checkpoint_answer(&mut exchange, &mut self.follower, errand, result);
+        handle_checkpoint_answer(&mut exchange, &mut self.follower, outgoing, result);
     }
 
     /// Writes a compaction point after its trial compaction has finished.
-    pub fn write_mark(
+    pub fn finish_compaction(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
-        mark: Box<NextMark>,
+        mark: Box<NextCompaction>,
         out: &mut Outputs,
     ) {
         let recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);

@@ -11,7 +11,7 @@ use dhlrs_feed::{
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::Stored;
-use dhlrs_store_core::durable::mark_checkpoint::outline;
+use dhlrs_store_core::durable::compaction_checkpoint::outline;
 use dhlrs_store_core::kinds::neighbours::Neighbours;
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::attribution_files::ReplicaAttributions;
@@ -135,7 +135,7 @@ impl<'a> ReplicaView<'a> {
     /// matches the result that the root key has signed. `None`: there is no compaction point yet, or this replica keeps
     /// the whole history. This call encodes all bag nodes.
     #[must_use]
-    pub fn agrees_with_mark(self) -> Option<(u64, bool)> {
+    pub fn agrees_with_compaction(self) -> Option<(u64, bool)> {
         let replica = self.replica()?;
         let mark = replica.reducer.mark();
         let record = replica.feeds.control()?.record(mark)?;
@@ -185,7 +185,7 @@ impl<'a> ReplicaView<'a> {
     pub fn delaying_compaction(self) -> Vec<PublicKey> {
         let Some(replica) = self
             .replica()
-            .filter(|own| own.reducer.compaction().wants_mark())
+            .filter(|own| own.reducer.compaction().wants_compaction())
         else {
             return Vec::new();
         };

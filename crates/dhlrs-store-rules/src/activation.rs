@@ -19,11 +19,11 @@ use crate::facts::{self, Facts};
 use crate::leadership::Leading;
 use crate::nodes::{self, Difference};
 use crate::progress::text_hash;
-use crate::ruled::{FILE_ATTRIBUTE, RuleContext, Ruled};
+use crate::rule_store::{FILE_ATTRIBUTE, RuleContext, RuleStore};
 use crate::workers::set_up_functions;
 use crate::{migrate, own_facts, renames};
 
-impl Ruled {
+impl RuleStore {
     /// Loads the rule text from the file if the file has changed since it was last loaded, and otherwise from the
     /// store.
     pub fn begin(&mut self, cx: &mut RuleContext<'_>, out: &mut Outputs) -> Concluded {
@@ -54,9 +54,9 @@ impl Ruled {
             .map(ToOwned::to_owned);
         let file = cx
             .setup
-            .ruling
+            .rule_config
             .as_ref()
-            .and_then(|ruling| ruling.text.as_deref());
+            .and_then(|rule_config| rule_config.text.as_deref());
         if let Some(file) = file {
             let hash = blake3::hash(file.as_bytes()).to_hex().to_string();
             if known(FILE_ATTRIBUTE).is_none_or(|known| {
@@ -346,7 +346,7 @@ impl Ruled {
         let held = self.analysis.held_reactions(&self.stale);
         let prepare = |reasoner: &mut Reasoner, skips: bool| {
             reasoner.hold(held.clone());
-            reasoner.brake_at(if skips { u64::MAX } else { brake });
+            reasoner.limit_rate_at(if skips { u64::MAX } else { brake });
             reasoner.set_reacts(may_react && !skips);
         };
         let tree = cx.state.head.bag.snapshot();

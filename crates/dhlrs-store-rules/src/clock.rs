@@ -6,12 +6,12 @@ use dhlrs_store_core::kinds::concluded::Concluded;
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::deadlines::JUMP_MS_MIN;
 
-use crate::ruled::Ruled;
+use crate::rule_store::RuleStore;
 
 /// The longest time in ms for which rules with a timer or a test of `now` do not look at the clock.
 pub(crate) const SLEEP_MS_MAX: u64 = 10_000;
 
-impl Ruled {
+impl RuleStore {
     /// Moves the time of the rules, if the clock has jumped since the last call.
     pub(crate) fn follow_jump(&mut self, state: &State, now: Time) -> Option<Concluded> {
         let offset_ms = now.wall_ms.wrapping_sub(now.monotonic_ms).cast_signed();

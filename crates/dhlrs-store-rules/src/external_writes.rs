@@ -15,10 +15,10 @@ use dhlrs_store_core::write::size_limit::Room;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
 
 use crate::nodes::{self, FAILED, FIRED, HALTED, MISSED, OLD, PENDING};
-use crate::ruled::{Happened, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE};
+use crate::rule_store::{Happened, RuleConfig, RuleContext, RuleStore, SKIP_ATTRIBUTE};
 use crate::{own_facts, renames};
 
-impl Ruled {
+impl RuleStore {
     pub fn order(
         &mut self,
         cx: &mut RuleContext<'_>,
@@ -30,7 +30,7 @@ impl Ruled {
             return owned::order(cx.state, intent, revision, room);
         }
         let edits = intent.edits.iter();
-        let happened = edits.map(|edit| self.judge(cx, &edit.edit));
+        let happened = edits.map(|edit| self.validate(cx, &edit.edit));
         let happened: Result<Vec<Happened>, Refusal> = happened.collect();
         let sets_text =
             |edit: &Edit| matches!(edit, Edit::Set { path, .. } if path.as_str() == RULES_NODE);
@@ -58,7 +58,7 @@ impl Ruled {
         Ok(ordered)
     }
 
-    fn judge(&self, cx: &RuleContext<'_>, edit: &Edit) -> Result<Happened, Refusal> {
+    fn validate(&self, cx: &RuleContext<'_>, edit: &Edit) -> Result<Happened, Refusal> {
         match edit {
             Edit::Set {
                 path,
@@ -137,9 +137,9 @@ impl Ruled {
     ///
     /// [`Invalid`](RefusalKind::Invalid) with the mistakes in the text, each with its position and a suggested fix.
     pub(crate) fn read_rules(&self, cx: &RuleContext<'_>, text: &str) -> Result<Rules, Refusal> {
-        let ruling = Ruling::default();
-        let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
-        let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.catalog.stores);
+        let rule_config = RuleConfig::default();
+        let rule_config = cx.setup.rule_config.as_ref().unwrap_or(&rule_config);
+        let rules = rule_config.checked(text, &cx.state.config.name, &cx.readers.catalog.stores);
         let leader_of = self.options.leader_of();
         let rules = rules.and_then(|rules| {
             check_writes(&rules, &cx.readers.catalog.mirrors, leader_of.as_ref()).map(|()| rules)
@@ -148,7 +148,7 @@ impl Ruled {
     }
 }
 
-impl Ruling {
+impl RuleConfig {
     /// Checks the text of the file before the store `name` is opened. `stores` maps each store of the process to the
     /// stores that its rules read. `None`: there is no file.
     ///

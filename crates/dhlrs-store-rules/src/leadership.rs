@@ -19,7 +19,7 @@ use dhlrs_store_core::planted::MirrorFault;
 use dhlrs_store_core::port::provenance::WholeState;
 use dhlrs_store_core::port::strong::Role;
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::serving::whole_states::WholeStates;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Answer, EDITS_MAX, Extra, Refusal, Reply, RevisionFrom};
@@ -42,7 +42,7 @@ pub(crate) struct Leading {
     /// The edits of the steps that are not sent yet.
     steps: VecDeque<Vec<GuardedEdit>>,
     /// The write in flight, with the number of its steps.
-    in_flight: Option<(ErrandId, u64)>,
+    in_flight: Option<(OutgoingId, u64)>,
     /// The number of queued steps and the number of committed steps.
     counts: (u64, u64),
     /// The hash of the rule set that was last written to the strong store.
@@ -171,10 +171,10 @@ impl Leading {
     pub(crate) fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &Answer),
+        (outgoing, result): (OutgoingId, &Answer),
         out: &mut Outputs,
     ) -> bool {
-        let Some((_, steps)) = self.in_flight.take_if(|(own, _)| *own == errand) else {
+        let Some((_, steps)) = self.in_flight.take_if(|(own, _)| *own == outgoing) else {
             return false;
         };
         let refusal = match result {
@@ -258,10 +258,10 @@ impl Leading {
         (edits, steps): (Vec<GuardedEdit>, u64),
         out: &mut Outputs,
     ) {
-        let (errand, store, fence) = (state.next_errand(), self.store.clone(), self.fence());
-        self.in_flight = Some((errand, steps));
+        let (outgoing, store, fence) = (state.next_outgoing_id(), self.store.clone(), self.fence());
+        self.in_flight = Some((outgoing, steps));
         out.push(Output::Records {
-            errand,
+            outgoing,
             store,
             edits,
             fence,

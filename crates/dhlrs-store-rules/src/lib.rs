@@ -3,7 +3,7 @@
 //! The rule store. It turns the revisions of other stores into facts for `dhlrs-rules`, and stores the conclusions and the
 //! records of reactions.
 //!
-//! [`Ruled`] is its state.
+//! [`RuleStore`] is its state.
 
 #![expect(
     missing_docs,
@@ -29,7 +29,7 @@ mod queries;
 mod reactions;
 mod renames;
 mod restores;
-mod ruled;
+mod rule_store;
 mod runner;
 mod settings;
 mod setup;
@@ -42,6 +42,6 @@ pub use external_writes::{check_writes, rules_read};
 pub use facts::rules_facts;
 pub use nodes::has_stopped_rule;
 pub use placement::Reacts;
-pub use ruled::{RuleContext, Ruled, Ruling};
+pub use rule_store::{RuleConfig, RuleContext, RuleStore};
 pub use setup::RuleSetup;
 pub use workers::Workers;

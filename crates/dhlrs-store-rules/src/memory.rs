@@ -7,7 +7,7 @@ use dhlrs_store_core::port::Outputs;
 use dhlrs_store_core::port::memory::Footprint;
 use dhlrs_store_core::state::State;
 
-use crate::ruled::{RuleContext, Ruled};
+use crate::rule_store::{RuleContext, RuleStore};
 
 /// One step may retract all conclusions, which needs this many times their memory in addition.
 const RESERVE_FACTOR: u64 = 2;
@@ -23,7 +23,7 @@ const GROWTH_SHARE: u64 = 16;
 pub(crate) struct Shortage {
     /// The memory that the store could use.
     bytes_max: u64,
-    /// The value of [`Ruled::fact_steps`]. `None`: it is unknown.
+    /// The value of [`RuleStore::fact_steps`]. `None`: it is unknown.
     fact_steps: Option<u64>,
     /// Monotonic time in ms.
     at_ms: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Shortage {
     check_ms: u64,
 }
 
-impl Ruled {
+impl RuleStore {
     pub fn footprint(&self, state: &State) -> Footprint {
         let reasoner_bytes = self.reasoner.as_deref().map_or(0, Reasoner::memory_bytes);
         let data_bytes = state.head.bag.memory_bytes() + reasoner_bytes;

@@ -15,7 +15,7 @@ use dhlrs_store_core::serving::readers::{StoreCatalog, stores_behind};
 use crate::external_writes::{check_writes, rules_read};
 use crate::leadership::Leading;
 use crate::nodes;
-use crate::ruled::{ID_ATTRIBUTE, RuleContext, Ruled, Ruling};
+use crate::rule_store::{ID_ATTRIBUTE, RuleConfig, RuleContext, RuleStore};
 
 const AMBIGUOUS: &str = "the rules react to a replicated store, and each of its replicas finds the same matches: add \
     reacts=here to the rule store on the one node that should react, and reacts=none on nodes that only derive conclusions";
@@ -57,7 +57,7 @@ impl fmt::Display for Reacts {
     }
 }
 
-impl Ruling {
+impl RuleConfig {
     /// Refuses the rules of a new store if neither [`reacts`](Self::reacts) nor its default names a process.
     ///
     /// # Errors
@@ -71,7 +71,7 @@ impl Ruling {
     }
 }
 
-impl Ruled {
+impl RuleStore {
     /// Returns the strong store whose leader would execute the reactions of a rule set. `None`: no leader would.
     ///
     /// # Errors

@@ -20,7 +20,7 @@ use dhlrs_store_core::serving::whole_states::WholeStates;
 use dhlrs_store_core::state::head::Head;
 
 use crate::own_facts;
-use crate::ruled::{RuleContext, Ruled};
+use crate::rule_store::{RuleContext, RuleStore};
 
 /// A rule step without edits need not be logged. This is the maximum number of revisions per source that may go
 /// unlogged.
@@ -33,7 +33,7 @@ pub(crate) fn text_hash(rules: &Rules) -> u64 {
     u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
-impl Ruled {
+impl RuleStore {
     pub const fn progress(&self) -> Option<&Progress> {
         self.progress.as_ref()
     }
@@ -98,7 +98,7 @@ impl Ruled {
         }
         cx.state.log(&Record::RulesRead(progress.clone()));
         if logged.is_some() {
-            cx.state.tickets.note_dispensable();
+            cx.state.commit_groups.note_dispensable();
         }
         self.set_progress(progress);
     }

@@ -17,7 +17,7 @@ use dhlrs_wire::{Answer, Read, ReadTree, Refusal, RefusalKind, Selection, views}
 use crate::analysis::Analysis;
 use crate::evaluation::evaluate;
 use crate::external_writes::rules_read;
-use crate::ruled::{RuleContext, Ruled};
+use crate::rule_store::{RuleContext, RuleStore};
 use crate::{facts, nodes, own_facts};
 
 /// The maximum number of conclusions, and of repeated reactions, that a trial lists individually.
@@ -25,7 +25,7 @@ const TRIED_MAX: usize = 100;
 /// The maximum number of bytes that a trial shows of one reaction.
 const ACTION_BYTES_MAX: usize = 500;
 
-impl Ruled {
+impl RuleStore {
     /// Answers a question about the rules.
     pub fn read(&self, cx: &mut RuleContext<'_>, now: Time, caller: &Caller, read: Read) -> Answer {
         let ReadTree::Reduced(question) = &read.tree else {
@@ -235,7 +235,7 @@ fn why(reasoner: &Reasoner, read: &Read, shown: &mut Shown) {
 /// Shows why a rule has no match. The argument `rule` names the rule. Each further argument is a field with the value that
 /// it must have, such as `w.well` with `w7`.
 fn why_not(
-    ruled: &Ruled,
+    rule_store: &RuleStore,
     reasoner: &Reasoner,
     read: &Read,
     shown: &mut Shown,
@@ -271,8 +271,9 @@ fn why_not(
     if let Some(halted) = halted {
         shown.set(["halted"], nodes::described(&halted).as_str());
     }
-    let origins = ruled.analysis.awaited_by(rule);
-    if let Some(mirror) = origins.and_then(|origins| origins.intersection(&ruled.stale).next()) {
+    let origins = rule_store.analysis.awaited_by(rule);
+    if let Some(mirror) = origins.and_then(|origins| origins.intersection(&rule_store.stale).next())
+    {
         let reason = format!("rule {rule} waits, because the mirror {mirror} is too old");
         shown.set(["waits"], reason.as_str());
     }
@@ -291,7 +292,7 @@ fn why_not(
         Some(Obstacle::Nearest { witness, failed }) => {
             if let Some(witness) = witness {
                 show_witness(shown, "nearest", 0, &witness);
-                ruled.show_unconverted(&witness, shown);
+                rule_store.show_unconverted(&witness, shown);
             }
             for (place, failed) in failed.into_iter().enumerate() {
                 let place = place.to_string();

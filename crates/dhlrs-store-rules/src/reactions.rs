@@ -8,13 +8,13 @@ use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
 use dhlrs_store_core::kinds::concluded::Concluded;
 use dhlrs_store_core::port::{Output, Outputs, Reacting};
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Answer, RefusalKind, Reply};
 
-use crate::ruled::{Happened, Ruled, WaitingCall};
+use crate::rule_store::{Happened, RuleStore, WaitingCall};
 
-impl Ruled {
+impl RuleStore {
     /// Whether this process executes the reactions of the rules.
     pub fn reacts(&self) -> bool {
         if let Some(leading) = &self.leading {
@@ -90,7 +90,7 @@ impl Ruled {
         // The search may have logged calls, whose records must be on disk first.
         let news = reasoner.has_news();
         let news = news.then(|| reasoner.step(time, Changes::new()));
-        let errand = state.next_errand();
+        let outgoing = state.next_outgoing_id();
         let concluded = self.concluded(state, news.unwrap_or_default());
         match &reaction.action {
             Action::Write(transaction) => {
@@ -103,7 +103,7 @@ impl Ruled {
                 // rule store always lag behind a busy store.
                 let revision = self.sources.unchanged_upto(&store, &reads).unwrap_or(0);
                 out.push(Output::React(Box::new(Reacting::Write {
-                    errand,
+                    outgoing,
                     store,
                     edits,
                     revision,
@@ -114,19 +114,19 @@ impl Ruled {
             }
             Action::Call { .. } => {
                 if !concluded.edits.is_empty() {
-                    self.ticket = state.tickets.number();
+                    self.commit_group = state.commit_groups.number();
                 }
-                let (ticket, step) = (self.ticket, None);
+                let (commit_group, step) = (self.commit_group, None);
                 self.calls.push_back(WaitingCall {
-                    errand,
-                    ticket,
+                    outgoing,
+                    commit_group,
                     step,
                 });
             }
             // The reaction only writes lines to the log, so there is no outcome to wait for.
             _ => return Some(concluded),
         }
-        self.under_way.insert(errand, reaction);
+        self.under_way.insert(outgoing, reaction);
         Some(concluded)
     }
 
@@ -149,25 +149,28 @@ impl Ruled {
         let is_committed =
             |step| (self.leading.as_ref()).is_none_or(|own| own.reacts() && own.is_committed(step));
         while let Some(WaitingCall {
-            errand,
-            ticket,
+            outgoing,
+            commit_group,
             step,
         }) = self.calls.front().copied()
-            && (ticket <= state.tickets.released() || state.tickets.is_idle())
+            && (commit_group <= state.commit_groups.released() || state.commit_groups.is_idle())
             && is_committed(step.unwrap_or(0))
         {
             self.calls.pop_front();
-            self.calls_began_ms.insert(errand, now.monotonic_ms);
+            self.calls_began_ms.insert(outgoing, now.monotonic_ms);
             let Some(Action::Call {
                 function,
                 key,
                 arguments,
-            }) = self.under_way.get(&errand).map(|reaction| &reaction.action)
+            }) = self
+                .under_way
+                .get(&outgoing)
+                .map(|reaction| &reaction.action)
             else {
                 continue;
             };
             out.push(Output::React(Box::new(Reacting::Call {
-                errand,
+                outgoing,
                 function: function.to_string(),
                 key: key.to_string(),
                 arguments: arguments.clone(),
@@ -175,10 +178,13 @@ impl Ruled {
         }
     }
 
-    pub(crate) fn note_call_time(&mut self, now: Time, errand: ErrandId, outcome: &Outcome) {
-        let action = self.under_way.get(&errand).map(|reaction| &reaction.action);
+    pub(crate) fn note_call_time(&mut self, now: Time, outgoing: OutgoingId, outcome: &Outcome) {
+        let action = self
+            .under_way
+            .get(&outgoing)
+            .map(|reaction| &reaction.action);
         if let (Some(began_ms), Some(Action::Call { function, .. })) =
-            (self.calls_began_ms.remove(&errand), action)
+            (self.calls_began_ms.remove(&outgoing), action)
             // No worker has fetched such a call.
             && *outcome != Outcome::Unavailable
         {
@@ -195,13 +201,13 @@ impl Ruled {
     pub fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &Answer),
+        (outgoing, result): (OutgoingId, &Answer),
         out: &mut Outputs,
     ) {
-        if (self.leading.as_mut()).is_some_and(|own| own.answered(now, (errand, result), out)) {
+        if (self.leading.as_mut()).is_some_and(|own| own.answered(now, (outgoing, result), out)) {
             return;
         }
-        if !self.under_way.contains_key(&errand) {
+        if !self.under_way.contains_key(&outgoing) {
             return;
         }
         let outcome = match result {
@@ -223,12 +229,12 @@ impl Ruled {
                 },
             },
         };
-        self.settled(errand, outcome);
+        self.settled(outgoing, outcome);
     }
 
     /// Queues the outcome of a reaction for the rules.
-    pub fn settled(&mut self, errand: ErrandId, outcome: Outcome) {
-        self.hear(Happened::Settled(errand, outcome));
+    pub fn settled(&mut self, outgoing: OutgoingId, outcome: Outcome) {
+        self.hear(Happened::Settled(outgoing, outcome));
     }
 
     /// Returns the paths on which a write depends: the paths whose change may end the match, and the paths that are

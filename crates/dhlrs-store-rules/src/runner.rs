@@ -11,11 +11,11 @@ use dhlrs_store_core::state::State;
 
 use crate::migrate::rule_id_with_role;
 use crate::nodes::{self, Difference};
-use crate::ruled::{Happened, RuleContext, Ruled};
+use crate::rule_store::{Happened, RuleContext, RuleStore};
 use crate::sources::{Advance, Cut, Seen};
 use crate::{facts, own_facts, restores};
 
-impl Ruled {
+impl RuleStore {
     /// Adopts the state that was read from the log after a failed write. Keeps the revisions of the sources that
     /// follow the logged progress, because the sources do not deliver them again.
     pub fn take_up_log(&mut self, read: &mut Self) {
@@ -33,11 +33,11 @@ impl Ruled {
 
     /// Restarts the rules when the store has opened: the rule text is loaded, and all trees are read again.
     pub fn opened(&mut self, cx: &RuleContext<'_>) {
-        let ruling = cx.setup.ruling.as_ref();
+        let rule_config = cx.setup.rule_config.as_ref();
         *self = Self {
             node: Some(cx.state.config.node.clone()),
-            functions: ruling
-                .map(|ruling| ruling.functions.clone())
+            functions: rule_config
+                .map(|rule_config| rule_config.functions.clone())
                 .unwrap_or_default(),
             progress: self.progress.take(),
             sources: std::mem::take(&mut self.sources),
@@ -54,13 +54,13 @@ impl Ruled {
         now: Time,
         out: &mut Outputs,
     ) -> Option<Concluded> {
-        let tickets = &cx.state.tickets;
-        self.sources.forget_steps(if tickets.is_idle() {
+        let commit_groups = &cx.state.commit_groups;
+        self.sources.forget_steps(if commit_groups.is_idle() {
             u64::MAX
         } else {
-            tickets.released()
+            commit_groups.released()
         });
-        let has_room = !tickets.is_full();
+        let has_room = !commit_groups.is_full();
         let Some(concluded) = has_room.then(|| self.go_on(cx, now, out)).flatten() else {
             self.begin_calls(cx.state, now, out);
             return None;
@@ -72,9 +72,9 @@ impl Ruled {
     }
 
     /// Records whether the store itself is writing, and the sequence number of the open commit group.
-    pub fn set_concluding(&mut self, concludes: bool, ticket: u64) {
+    pub fn set_concluding(&mut self, concludes: bool, commit_group: u64) {
         self.concludes = concludes;
-        self.ticket = ticket;
+        self.commit_group = commit_group;
     }
 
     /// Processes the next input. `None`: there is nothing left to do.
@@ -209,8 +209,8 @@ impl Ruled {
         happened: Happened,
         out: &mut Outputs,
     ) -> Concluded {
-        if let Happened::Settled(errand, outcome) = &happened {
-            self.note_call_time(now, *errand, outcome);
+        if let Happened::Settled(outgoing, outcome) = &happened {
+            self.note_call_time(now, *outgoing, outcome);
         }
         let step = match (happened, &mut self.reasoner) {
             (Happened::Text(rules, skips), _) => {
@@ -218,8 +218,8 @@ impl Ruled {
                 return self.load(*rules, skips, out);
             }
             (_, None) | (Happened::Removed(_), _) => Step::default(),
-            (Happened::Settled(errand, outcome), Some(reasoner)) => {
-                match self.under_way.remove(&errand) {
+            (Happened::Settled(outgoing, outcome), Some(reasoner)) => {
+                match self.under_way.remove(&outgoing) {
                     Some(reaction) => {
                         reasoner.settle(self.sources.advance_time(now), &reaction, outcome)
                     }
@@ -284,7 +284,7 @@ impl Ruled {
         let mut concluded = self.step_by(cx.state, &advances).unwrap_or_default();
         concluded.warnings.extend(warnings);
         if self.progress.is_some() && self.has_begun() {
-            self.sources.keep(advances, cx.state.tickets.number());
+            self.sources.keep(advances, cx.state.commit_groups.number());
         }
         concluded
     }

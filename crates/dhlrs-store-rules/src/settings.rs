@@ -10,7 +10,7 @@ use dhlrs_store_core::durable::record::Record;
 use dhlrs_store_core::kinds::concluded::Concluded;
 
 use crate::facts;
-use crate::ruled::{ID_ATTRIBUTE, RuleContext, Ruled};
+use crate::rule_store::{ID_ATTRIBUTE, RuleContext, RuleStore};
 
 /// The root attribute with the pace. It is missing if the store has the default.
 const PACE: &str = "pace";
@@ -25,7 +25,7 @@ const ADDED: &str = "added";
 /// The store has not reacted since its option `reacts` changed. The earlier value of the option follows this prefix.
 const MOVED: &str = "reacts=";
 
-impl Ruled {
+impl RuleStore {
     /// Takes the options of the process, or else the stored ones.
     pub(crate) fn take_options(&mut self, cx: &mut RuleContext<'_>) -> Concluded {
         let mut concluded = Concluded::default();

@@ -7,14 +7,14 @@ use dhlrs_rules::FunctionOptions;
 use dhlrs_store_core::durable::rules::RuleOptions;
 use dhlrs_store_core::port::strong::Role;
 
-use crate::ruled::Ruling;
+use crate::rule_store::RuleConfig;
 use crate::workers::Workers;
 
 /// The configuration that the process supplies. It does not depend on the log.
 #[derive(Debug, Default)]
 pub struct RuleSetup {
     /// The configuration of the rules that produce the store's nodes. `None`: the process configures no rules.
-    pub ruling: Option<Ruling>,
+    pub rule_config: Option<RuleConfig>,
     /// The reactions per minute to which each rule is slowed. `None`: the default, unless the store has a brake.
     pub pace: Option<std::num::NonZeroU64>,
     /// The functions of the process, keyed by name. `None`: they are unknown.
@@ -27,6 +27,6 @@ pub struct RuleSetup {
 
 impl RuleSetup {
     pub fn rule_options(&self, node: &NodeName) -> Option<RuleOptions> {
-        Some(self.ruling.as_ref()?.options(node))
+        Some(self.rule_config.as_ref()?.options(node))
     }
 }

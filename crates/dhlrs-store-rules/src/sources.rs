@@ -49,7 +49,7 @@ pub(crate) struct Sources {
 struct Taken {
     advances: Vec<Advance>,
     /// The sequence number of the commit group with the step's records.
-    ticket: u64,
+    commit_group: u64,
     /// The estimated memory of the step's changes.
     bytes: usize,
 }
@@ -296,14 +296,14 @@ impl Sources {
         advances.collect()
     }
 
-    /// Keeps the advances of a step until the commit group `ticket` is durable.
-    pub(crate) fn keep(&mut self, advances: Vec<Advance>, ticket: u64) {
+    /// Keeps the advances of a step until the commit group `commit_group` is durable.
+    pub(crate) fn keep(&mut self, advances: Vec<Advance>, commit_group: u64) {
         let revised = advances.iter().flat_map(|advance| &advance.revised);
         let bytes = revised.map(revised_bytes).sum();
         self.undoable_bytes += bytes;
         self.undoable.push_back(Taken {
             advances,
-            ticket,
+            commit_group,
             bytes,
         });
     }
@@ -311,7 +311,7 @@ impl Sources {
     /// Forgets the steps of the commit groups up to `durable`, and the oldest steps that exceed the limits.
     pub(crate) fn forget_steps(&mut self, durable: u64) {
         while let Some(oldest) = self.undoable.front()
-            && (oldest.ticket <= durable
+            && (oldest.commit_group <= durable
                 || self.undoable.len() > BACKLOG_REVISIONS_MAX
                 || self.undoable_bytes > BACKLOG_BYTES_MAX)
         {

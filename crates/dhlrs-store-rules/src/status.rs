@@ -15,9 +15,9 @@ use dhlrs_wire::{Problem, ProblemKind};
 
 use crate::facts::Facts;
 use crate::nodes;
-use crate::ruled::Ruled;
+use crate::rule_store::RuleStore;
 
-impl Ruled {
+impl RuleStore {
     pub fn problems(&self, state: &State, now: Time) -> Vec<Problem> {
         let stopped = |message| Problem::new(ProblemKind::RuleStopped, message);
         let Some(reasoner) = self.whole_reasoner() else {

@@ -6,7 +6,7 @@ use dhlrs_bag::Text;
 use dhlrs_rules::{Reasoner, Rules};
 use dhlrs_store_core::port::{Output, Outputs};
 
-use crate::ruled::Ruled;
+use crate::rule_store::RuleStore;
 use crate::setup::RuleSetup;
 
 /// The workers of one function.
@@ -18,7 +18,7 @@ pub struct Workers {
     pub calls_max: usize,
 }
 
-impl Ruled {
+impl RuleStore {
     /// Lets the rules start calls for the present workers.
     pub fn note_workers(&mut self, setup: &RuleSetup) {
         if let Some(reasoner) = &mut self.reasoner {

@@ -24,7 +24,7 @@ use crate::touched::{Touched, TreePair};
 
 /// The maximum number of formula steps for checking one commit group's changes: about 20 ms. Queries that remain
 /// unchecked search again.
-const TICKET_STEPS_MAX: u64 = 1 << 19;
+const COMMIT_GROUP_STEPS_MAX: u64 = 1 << 19;
 /// The time in ms between two searches of a query that uses `now`.
 const AGEING_MS: u64 = 1_000;
 
@@ -196,7 +196,7 @@ impl LiveQueries {
             let mut touches_all =
                 has_position || touched.is_replaced || touched.is_reordered(trees);
             for path in touched.records.values() {
-                touches_all |= steps > TICKET_STEPS_MAX;
+                touches_all |= steps > COMMIT_GROUP_STEPS_MAX;
                 if touches_all {
                     break;
                 }
@@ -206,7 +206,7 @@ impl LiveQueries {
                         continue;
                     };
                     let steps_before = query.steps();
-                    let needs_notice = match steps > TICKET_STEPS_MAX {
+                    let needs_notice = match steps > COMMIT_GROUP_STEPS_MAX {
                         true => query.touch_all(),
                         false => query.touch(trees, path, records),
                     };

@@ -32,7 +32,7 @@ use crate::serving::Serving;
 #[cfg(feature = "replicated")]
 use dhlrs_store_replica::{Replica, ReplicaContext, ReplicaView, Replicated};
 #[cfg(feature = "rules")]
-use dhlrs_store_rules::{RuleContext, RuleSetup, Ruled};
+use dhlrs_store_rules::{RuleContext, RuleSetup, RuleStore};
 
 /// The kind of a store, with the state that only this kind has. The log determines the kind.
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ pub(crate) enum Kind {
     #[cfg(feature = "replicated")]
     Replicated(Box<Replicated>),
     #[cfg(feature = "rules")]
-    Ruled(Box<Ruled>),
+    RuleStore(Box<RuleStore>),
     Strong(Native<Strong>),
     Mirror(Native<Mirror>),
 }
@@ -61,7 +61,7 @@ pub(crate) struct Setup {
 pub(crate) enum KindName {
     Owned,
     Replicated,
-    Ruled,
+    RuleStore,
     Strong,
     Mirror,
 }
@@ -70,8 +70,8 @@ impl KindName {
     /// Returns the kind that was requested when opening the store. `None`: any kind is accepted.
     pub(crate) fn asked(config: &Config, setup: &Setup) -> Option<Self> {
         #[cfg(feature = "rules")]
-        if setup.rules.ruling.is_some() {
-            return Some(Self::Ruled);
+        if setup.rules.rule_config.is_some() {
+            return Some(Self::RuleStore);
         }
         if setup.mirroring.is_some() {
             return Some(Self::Mirror);
@@ -86,7 +86,7 @@ impl KindName {
     pub(crate) const fn is_built(self) -> bool {
         match self {
             Self::Replicated => cfg!(feature = "replicated"),
-            Self::Ruled => cfg!(feature = "rules"),
+            Self::RuleStore => cfg!(feature = "rules"),
             Self::Owned | Self::Strong | Self::Mirror => true,
         }
     }
@@ -103,7 +103,7 @@ impl KindName {
         match self {
             // A rule store counts as owned, because it exists in only one process. A strong store counts as owned too,
             // because only one process at a time validates its writes.
-            Self::Owned | Self::Ruled | Self::Strong | Self::Mirror => Authority::Owned,
+            Self::Owned | Self::RuleStore | Self::Strong | Self::Mirror => Authority::Owned,
             Self::Replicated => Authority::Replicated,
         }
     }
@@ -113,7 +113,7 @@ impl fmt::Display for KindName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Owned | Self::Replicated => self.authority().as_str(),
-            Self::Ruled => "rules",
+            Self::RuleStore => "rules",
             Self::Strong => "strong",
             Self::Mirror => "mirror",
         })
@@ -163,7 +163,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(_) => KindName::Replicated,
             #[cfg(feature = "rules")]
-            Self::Ruled(_) => KindName::Ruled,
+            Self::RuleStore(_) => KindName::RuleStore,
             Self::Strong(_) => KindName::Strong,
             Self::Mirror(_) => KindName::Mirror,
         }
@@ -179,7 +179,7 @@ impl Kind {
     }
 
     pub(crate) const fn has_rules(&self) -> bool {
-        matches!(self.name(), KindName::Ruled)
+        matches!(self.name(), KindName::RuleStore)
     }
 
     pub(crate) fn role(&self) -> Option<&Role> {
@@ -214,7 +214,7 @@ impl Kind {
         match self {
             Self::Strong(_) => self.has_incarnation(),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.has_begun() && state.published.standing.is_complete,
+            Self::RuleStore(own) => own.has_begun() && state.published.standing.is_complete,
             Self::Mirror(_) => state.published.standing.is_complete,
             _ => true,
         }
@@ -226,7 +226,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(own) => own.replica.is_catching_up(),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.is_catching_up(),
+            Self::RuleStore(own) => own.is_catching_up(),
             _ => false,
         }
     }
@@ -246,10 +246,10 @@ impl Kind {
     }
 
     #[cfg(feature = "rules")]
-    pub(crate) fn rules(&self) -> Option<&Ruled> {
+    pub(crate) fn rules(&self) -> Option<&RuleStore> {
         match self {
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => Some(own),
+            Self::RuleStore(own) => Some(own),
             _ => None,
         }
     }
@@ -265,7 +265,7 @@ impl Kind {
     pub(crate) fn standing(&self) -> Option<Standing> {
         match self {
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => Some(own.standing()),
+            Self::RuleStore(own) => Some(own.standing()),
             Self::Mirror(own) => Some(own.standing()),
             _ => None,
         }

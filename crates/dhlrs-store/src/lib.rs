@@ -72,12 +72,15 @@ pub use dhlrs_store_core::config::outlets::{
     BACKLOG_BYTES_MAX, ForwardMode, OutletOptions, Spool, TopicOptions,
 };
 pub use dhlrs_store_core::config::{
-    Authority, Config, ControlKeeper, FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward,
-    GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
+    Authority, COMPACTION_EVENTS, COMPACTION_INTERVAL_MS, Config, ControlKeeper,
+    FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward, GOSSIP_INTERVAL_MS, Keys, Limits, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
 pub use dhlrs_store_core::durable::answer::ANSWER_BYTES_MAX;
 pub use dhlrs_store_core::durable::chunk::TopicPayload;
+pub use dhlrs_store_core::durable::commit_group::{
+    COMMIT_GROUP_BYTES_MAX, COMMIT_GROUP_MEMORY_BYTES_MAX,
+};
 pub use dhlrs_store_core::durable::cursor::TopicCursor;
 pub use dhlrs_store_core::durable::deadline::Deadline;
 pub use dhlrs_store_core::durable::entry::{RAFT_LOG_MARK, records_of_recovery};
@@ -87,7 +90,6 @@ pub use dhlrs_store_core::durable::image::{CheckpointRole, Image};
 pub use dhlrs_store_core::durable::lineage::INCARNATIONS_MAX;
 pub use dhlrs_store_core::durable::record::RECORD_BYTES_MAX;
 pub use dhlrs_store_core::durable::rules::{RESTORED_WITH_REACTIONS, RULES_NODE};
-pub use dhlrs_store_core::durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use dhlrs_store_core::error::{StoreError, StoreErrorKind};
 pub use dhlrs_store_core::planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use dhlrs_store_core::port::attribution::{
@@ -105,7 +107,7 @@ pub use dhlrs_store_core::port::work::{Work, Worked};
 pub use dhlrs_store_core::port::{
     Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source, Turn,
 };
-pub use dhlrs_store_core::request::{Caller, ErrandId, RequestId};
+pub use dhlrs_store_core::request::{Caller, OutgoingId, RequestId};
 pub use dhlrs_store_core::serving::readers::{CatchUp, StoreCatalog, stores_behind};
 pub use dhlrs_store_core::serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 pub use dhlrs_store_core::serving::records::{NodeRecord, Recorded, SPELLING, STAMP};
@@ -122,12 +124,12 @@ pub use dhlrs_store_outlets::{
 };
 #[cfg(feature = "replicated")]
 pub use dhlrs_store_replica::{
-    CutOff, OldCopy, PastEvents, ReplicaView, ReturnProgress, Salvage, TOPIC_RECORD_BYTES_MAX,
+    CutOff, OldReplica, PastEvents, RejoinProgress, ReplicaView, Salvage, TOPIC_RECORD_BYTES_MAX,
     TopicCheckpoint,
 };
 #[cfg(feature = "rules")]
 pub use dhlrs_store_rules::{
-    EVALUATION_BYTES_MAX, Reacts, Ruling, Workers, check_writes, rules_facts, rules_read,
+    EVALUATION_BYTES_MAX, Reacts, RuleConfig, Workers, check_writes, rules_facts, rules_read,
 };
 pub use dhlrs_store_search::{Cursor as SearchCursor, IndexedField};
 pub use kinds::cluster_layout;

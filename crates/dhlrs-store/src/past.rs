@@ -35,7 +35,7 @@ use crate::kinds::{Kind, KindName};
 use crate::past::trail::Trail;
 
 #[cfg(feature = "replicated")]
-use dhlrs_store_replica::{OldCopy, PastEvents};
+use dhlrs_store_replica::{OldReplica, PastEvents};
 
 /// Reads a checkpoint and the records after it, and stops before the first change beyond a given revision.
 #[derive(Debug)]
@@ -105,7 +105,7 @@ impl PastReader {
     }
 
     /// Reads the records in an entry of a Raft log.
-    fn ticket(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+    fn commit_group(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         unpack(bytes)?
             .into_iter()
             .try_for_each(|record| self.apply(record))
@@ -134,12 +134,12 @@ impl PastReader {
 
     /// Returns the state as an old replica, or `None` if the store is not a replica.
     #[cfg(feature = "replicated")]
-    pub fn into_old_copy(mut self) -> Result<Option<OldCopy>, StoreError> {
+    pub fn into_old_replica(mut self) -> Result<Option<OldReplica>, StoreError> {
         self.settle()?;
         let Restored { head, kind } = self.state;
         Ok(match kind {
             #[cfg(feature = "replicated")]
-            Kind::Replicated(replicated) => Some(OldCopy::new(replicated.replica, &head.bag)),
+            Kind::Replicated(replicated) => Some(OldReplica::new(replicated.replica, &head.bag)),
             _ => None,
         })
     }

@@ -3,7 +3,7 @@
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_resolver::Resolvers;
-use dhlrs_store_core::durable::ticket::Batch;
+use dhlrs_store_core::durable::commit_group::Batch;
 use dhlrs_store_core::kinds::neighbours::Neighbours;
 use dhlrs_store_core::port::Outputs;
 use dhlrs_store_core::request::RequestId;
@@ -162,7 +162,7 @@ impl Serving {
             self.questions.next_deadline_ms(),
             self.locks
                 .next_wake_ms()
-                .filter(|_| state.is_open() && !state.tickets.is_full()),
+                .filter(|_| state.is_open() && !state.commit_groups.is_full()),
             self.searches.live.next_wake_ms(),
             // While the log is read again, no cursor can be logged, even if it is due.
             self.forwards.next_wake_ms().filter(|_| state.is_open()),

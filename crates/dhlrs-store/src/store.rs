@@ -21,7 +21,7 @@ use dhlrs_store_outlets::{Duty, Forwards, Mirroring};
 use dhlrs_wire::Request;
 
 use crate::kinds::native::Native;
-use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
+use crate::kinds::strong::{STRONG_GROUP_BYTES_MAX, Strong};
 use crate::kinds::{Kind, KindName, Setup};
 use crate::machine::commit_groups::go_on;
 use crate::machine::deferred_sync::next_sync_ms;
@@ -58,7 +58,7 @@ impl Store {
     }
 
     /// Creates a read-only copy of another store. The mirror polls its source through
-    /// [`Output::Errand`](crate::Output::Errand).
+    /// [`Output::OutgoingRequest`](crate::Output::OutgoingRequest).
     ///
     /// # Errors
     ///
@@ -154,7 +154,10 @@ impl Store {
         let (mut writer, recovery) = self.parts();
         inputs::take(&mut writer, recovery, now, input, out);
         // A full commit group would refuse the next write.
-        if turn == Turn::Ends || !is_write || !self.state.is_open() || self.state.tickets.is_full()
+        if turn == Turn::Ends
+            || !is_write
+            || !self.state.is_open()
+            || self.state.commit_groups.is_full()
         {
             inputs::finish(&mut self.writer(), now, out);
         }
@@ -165,7 +168,7 @@ impl Store {
     #[must_use]
     pub fn next_wake_ms(&self) -> Option<u64> {
         // Changes may have accumulated since the last input, for example from a new derived value.
-        let now = (self.state.is_open() && self.state.tickets.is_due()).then_some(0);
+        let now = (self.state.is_open() && self.state.commit_groups.is_due()).then_some(0);
         let serving = self.serving.next_wake_ms(&self.state);
         let kind = self
             .kind
@@ -209,7 +212,7 @@ impl Store {
         let (state, serving) = (&mut store.state, &mut store.serving);
         (state.phase, state.was_open) = (Phase::Open, true);
         state.head.deadlines.counting = Counting::DateUnlessHeld;
-        state.tickets.bytes_max = STRONG_TICKET_BYTES_MAX;
+        state.commit_groups.bytes_max = STRONG_GROUP_BYTES_MAX;
         serving.forwards = Forwards::new(&state.config, cluster, Duty::StandsBy);
         serving.reads.number_from(state.random());
         serving.derivations.show_all(&mut state.head.bag);

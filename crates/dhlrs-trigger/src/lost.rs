@@ -84,7 +84,7 @@ impl Lost {
     }
 
     /// Counts the changes from applying one batch of events, and the bytes that these changes removed from the tree.
-    pub fn note_told(&mut self, changes: &[Change]) {
+    pub fn note_notified(&mut self, changes: &[Change]) {
         self.told += changes.len();
         let Some((_, Version::Whole(before))) = &self.before else {
             return;

@@ -21,7 +21,7 @@ struct Entry<'a> {
 pub(crate) struct Log {
     prefix: String,
     next_number: u64,
-    last_ticket: u64,
+    last_group: u64,
 }
 
 impl Log {
@@ -33,7 +33,7 @@ impl Log {
         Self {
             prefix: Self::prefix(store),
             next_number: 0,
-            last_ticket: 0,
+            last_group: 0,
         }
     }
 
@@ -47,16 +47,16 @@ impl Log {
         })
     }
 
-    pub(crate) fn append(&mut self, ticket: u64, records: &[Vec<u8>]) -> Result<Instruction> {
-        self.last_ticket = ticket;
+    pub(crate) fn append(&mut self, commit_group: u64, records: &[Vec<u8>]) -> Result<Instruction> {
+        self.last_group = commit_group;
         self.put(false, records.iter().map(Vec::as_slice).collect())
     }
 
     /// Returns the database changes that replace the log with a checkpoint image. `None`: the log has advanced, or the
     /// image cannot be encoded.
-    pub(crate) fn replace(&mut self, ticket: u64, image: &Image) -> Option<Vec<Instruction>> {
+    pub(crate) fn replace(&mut self, commit_group: u64, image: &Image) -> Option<Vec<Instruction>> {
         let deletion =
-            (ticket == self.last_ticket).then(|| Instruction::delete(self.prefix.clone()));
+            (commit_group == self.last_group).then(|| Instruction::delete(self.prefix.clone()));
         [deletion]
             .into_iter()
             .chain(

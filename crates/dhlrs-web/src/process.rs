@@ -213,20 +213,26 @@ impl Process {
             Output::Persist { .. } | Output::Checkpoint { .. } if self.failure.is_some() => {}
             Output::Persist {
                 store,
-                ticket,
+                commit_group,
                 records,
                 ..
-            } => match self.kept(&store).log.append(ticket, &records) {
-                Ok(batch) => self.commit_to_log(vec![batch], Input::Durable { store, ticket }),
+            } => match self.kept(&store).log.append(commit_group, &records) {
+                Ok(batch) => self.commit_to_log(
+                    vec![batch],
+                    Input::Durable {
+                        store,
+                        commit_group,
+                    },
+                ),
                 Err(failure) => self.stop(failure),
             },
             Output::Checkpoint {
                 store,
-                ticket,
+                commit_group,
                 mut image,
             } => {
                 image.drop_window();
-                let Some(changes) = self.kept(&store).log.replace(ticket, &image) else {
+                let Some(changes) = self.kept(&store).log.replace(commit_group, &image) else {
                     let is_written = false;
                     return Some(Input::Checkpointed { store, is_written });
                 };

@@ -2,7 +2,7 @@
 //! server may lack.
 
 use dhlrs_blob::Outline;
-use dhlrs_store::{OldCopy, PastReader, Recovered, ReturnProgress};
+use dhlrs_store::{OldReplica, PastReader, Recovered, RejoinProgress};
 use serde::Deserialize;
 
 use crate::blob_disk::BlobDisk;
@@ -23,14 +23,14 @@ pub(crate) struct OldSettings {
 
 /// Reads a store with its old replicas. The old replicas are read first, so that the store is never open without them.
 pub(crate) async fn recover(handle: &Handle, settings: &[OldSettings]) -> Result<()> {
-    let mut old_copies = Vec::new();
+    let mut old_replicas = Vec::new();
     for old in settings {
-        old_copies.extend(read(handle, old).await?);
+        old_replicas.extend(read(handle, old).await?);
     }
     handle.recover().await?;
     handle.shared.with(|process| {
         if let Some(store) = process.engine.store_mut(handle.name()) {
-            store.return_from(old_copies);
+            store.rejoin_from(old_replicas);
         }
     });
     Ok(())
@@ -41,7 +41,7 @@ pub(crate) async fn recover(handle: &Handle, settings: &[OldSettings]) -> Result
 pub(crate) async fn finish(handle: &Handle) -> Result<Instruction> {
     let named = handle.shared.until(|process| {
         let store = process.engine.store_mut(handle.name())?;
-        let is_done = store.replica().return_progress() == Some(ReturnProgress::Done)
+        let is_done = store.replica().rejoin_progress() == Some(RejoinProgress::Done)
             && store.replica().is_in_sync();
         is_done.then(|| store.named_blobs().ok())?
     });
@@ -61,7 +61,7 @@ pub(crate) async fn finish(handle: &Handle) -> Result<Instruction> {
 }
 
 /// Reads an old replica. `None`: the replica was replaced before it had stored anything.
-async fn read(handle: &Handle, old: &OldSettings) -> Result<Option<OldCopy>> {
+async fn read(handle: &Handle, old: &OldSettings) -> Result<Option<OldReplica>> {
     let mut reader = PastReader::of_whole_log(&handle.address, keys(old.seed));
     let mut log = Log::new(handle.name());
     let prefix = format!("{}{}", old.prefix, Log::prefix(handle.name()));
@@ -72,5 +72,5 @@ async fn read(handle: &Handle, old: &OldSettings) -> Result<Option<OldCopy>> {
         };
         taken.map_err(Failure::corrupt)?;
     }
-    reader.into_old_copy().map_err(Failure::corrupt)
+    reader.into_old_replica().map_err(Failure::corrupt)
 }

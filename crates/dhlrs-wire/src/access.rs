@@ -18,7 +18,7 @@ pub use cluster_rights::{ClusterRights, RIGHTS_BYTES_MAX, RIGHTS_CHANGE_BYTES_MA
 pub use invitation::{INVITATION_URLS_MAX, Invitation};
 pub use key_line::{Holder, KeyLine, holder_name};
 pub use key_proof::KeyProof;
-pub use permit::{Permit, PermitPlace, Right, words_of_lines};
+pub use permit::{Permit, PermitScope, Right, words_of_lines};
 pub use principal::{AccessScope, Principal, PrincipalKind};
 pub use rights::{KeyRights, Removals, writable_paths};
 pub use store_prefix::{StorePrefix, StoreSelector, name_of_claim};

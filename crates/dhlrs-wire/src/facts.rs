@@ -84,7 +84,7 @@ impl Request {
             Self::Rights(None) => (Store, Reads, WholeStore),
             Self::Rights(Some(_)) => (Store, Repairs, WholeStore),
             Self::Checkpoint => (Store, Reads, WholeStore),
-            Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
+            Self::CompactionCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
                 (Store, Reads, WholeStore)
             }
             Self::Drafts(_) => (Store, Maintains, WholeStore),

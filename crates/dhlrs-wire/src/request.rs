@@ -79,7 +79,7 @@ pub enum Request {
     /// Asks for the checkpoint of a compaction point. A replica starts from the checkpoint if its peers have dropped
     /// the earlier events. Answered by [`Reply::Blob`](crate::Reply::Blob), with either the hashes of all pieces or the
     /// bytes of one piece.
-    MarkCheckpoint {
+    CompactionCheckpoint {
         /// The number of the compaction point's record.
         mark: u64,
         /// The index of the piece to fetch, starting at 0. `None` asks for the hashes of all pieces.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs::transport::TransportUrl;
 use dhlrs_path::NodeName;
-use dhlrs_wire::access::{Holder, PermitPlace, holder_name};
+use dhlrs_wire::access::{Holder, PermitScope, holder_name};
 
 use super::ClientArgs;
 use crate::values::binding::StoreOption;
@@ -62,7 +62,7 @@ pub enum AccessAction {
         holder: Holder,
         /// The scopes to remove: STORE or STORE/PATH; by default the key is removed entirely
         #[arg(value_name = "SCOPE")]
-        places: Vec<PermitPlace>,
+        places: Vec<PermitScope>,
         /// Has no effect: the command always ends the grants
         #[arg(long, hide = true)]
         revoke: bool,
@@ -92,11 +92,11 @@ pub struct InviteArgs {
     #[arg(value_parser = holder_name)]
     pub name: NodeName,
     /// Gives the new node read access to this store or path (repeatable)
-    #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitPlace::parse_strictly)]
-    pub read: Vec<PermitPlace>,
+    #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitScope::parse_strictly)]
+    pub read: Vec<PermitScope>,
     /// Gives the new node read and write access to this store or path (repeatable)
-    #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitPlace::parse_strictly)]
-    pub write: Vec<PermitPlace>,
+    #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitScope::parse_strictly)]
+    pub write: Vec<PermitScope>,
     /// Extends --read and --write to stores on all nodes reachable through the inviting node
     #[arg(long)]
     pub nodes: bool,

@@ -38,7 +38,7 @@ pub(crate) async fn access(
                 Failure::new(FailureKind::Usage, why)
                     .hint("write: dhlrs access add KEY read prices main/reports")
             })?;
-            if permit.right != Right::Admin && !permit.has_places() {
+            if permit.right != Right::Admin && !permit.has_scopes() {
                 remark(
                     "all_stores",
                     "no store or path was given, so this right applies to all stores",

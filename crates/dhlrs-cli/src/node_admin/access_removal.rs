@@ -1,7 +1,7 @@
 //! The request of `access rm`, and the rights that come from outside the access file.
 
 use dhlrs_wire::access::{
-    AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, PermitPlace, Principal, PrincipalKind,
+    AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, PermitScope, Principal, PrincipalKind,
     Right,
 };
 
@@ -12,7 +12,7 @@ use crate::error::{Failure, FailureKind};
 pub(super) struct Removal {
     pub(super) holder: Holder,
     /// The scopes to remove. If the list is empty, all of the key's lines are removed from the access file.
-    pub(super) places: Vec<PermitPlace>,
+    pub(super) places: Vec<PermitScope>,
 }
 
 impl Removal {
@@ -74,7 +74,7 @@ impl Removal {
     }
 
     fn concerns(&self, principal: &Principal) -> bool {
-        let overlaps = |held: &PermitPlace, place: &PermitPlace| {
+        let overlaps = |held: &PermitScope, place: &PermitScope| {
             (held.store.includes(&place.store) || place.store.includes(&held.store))
                 && (held.path.starts_with(&place.path) || place.path.starts_with(&held.path))
         };

@@ -68,7 +68,7 @@ pub(crate) async fn invite(
             reaches_nodes: args.nodes,
             places,
         });
-    let permits = Vec::from_iter(permits.into_iter().filter(Permit::has_places));
+    let permits = Vec::from_iter(permits.into_iter().filter(Permit::has_scopes));
     let places = permits.iter().flat_map(|permit| &permit.places);
     for store in BTreeSet::from_iter(places.filter_map(|place| place.store.name())) {
         if replicated.contains(&store.as_str()) {

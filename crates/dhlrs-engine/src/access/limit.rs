@@ -212,9 +212,9 @@ pub(crate) fn is_for_any_replica(request: &Request) -> bool {
     match request {
         Request::Blob(_) => request.facts().effect == RequestEffect::Reads,
         Request::Control(control) => matches!(**control, ControlRequest::Show { .. }),
-        Request::Feeds { .. } | Request::MarkCheckpoint { .. } | Request::SignedAttributions(_) => {
-            true
-        }
+        Request::Feeds { .. }
+        | Request::CompactionCheckpoint { .. }
+        | Request::SignedAttributions(_) => true,
         _ => false,
     }
 }

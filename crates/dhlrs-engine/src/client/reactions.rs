@@ -26,19 +26,19 @@ pub(crate) fn react(
 ) {
     match reacting {
         Reacting::Call {
-            errand,
+            outgoing,
             function,
             key,
             arguments,
         } => router.out.push(Output::Call {
             store: rules,
-            errand,
+            outgoing,
             function,
             key,
             arguments,
         }),
         Reacting::Write {
-            errand,
+            outgoing,
             store,
             edits,
             revision,
@@ -48,7 +48,7 @@ pub(crate) fn react(
         } => {
             let origin = Origin::Rule {
                 store: rules.clone(),
-                errand,
+                outgoing,
             };
             let source = router.stores.get(&store);
             if source.is_some_and(|source| source.has_changed(revision, &reads)) {

@@ -153,9 +153,10 @@ impl Step<'_> {
             Input::Recovered { store, chunk, last } => {
                 router.stores.recover(now, store, chunk, last)
             }
-            Input::Durable { store, ticket } => {
-                router.store_input(&store, StoreInput::Durable { ticket })
-            }
+            Input::Durable {
+                store,
+                commit_group,
+            } => router.store_input(&store, StoreInput::Durable { commit_group }),
             Input::PersistFailed { store, message } => {
                 router.store_input(&store, StoreInput::PersistFailed { message })
             }
@@ -169,9 +170,9 @@ impl Step<'_> {
             } => router.store_input(&store, StoreInput::Resolved { flight, result }),
             Input::Called {
                 store,
-                errand,
+                outgoing,
                 outcome,
-            } => router.store_input(&store, StoreInput::Called { errand, outcome }),
+            } => router.store_input(&store, StoreInput::Called { outgoing, outcome }),
             Input::Worked { store, worked } => {
                 router.store_input(&store, StoreInput::Worked(worked))
             }
@@ -339,7 +340,7 @@ impl Step<'_> {
             | Request::Drain { .. }
             | Request::Backlogs { .. }
             | Request::Control(_)
-            | Request::MarkCheckpoint { .. } => Err(Refusal::new(
+            | Request::CompactionCheckpoint { .. } => Err(Refusal::new(
                 RefusalKind::Invalid,
                 "the request does not specify a store",
             )),

@@ -2,7 +2,7 @@
 
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::Output as StoreOutput;
-use dhlrs_store::{ErrandId, StrongOutput};
+use dhlrs_store::{OutgoingId, StrongOutput};
 use dhlrs_wire::Request;
 
 use crate::client::reactions::{REACTION_TIMEOUT_MS, react};
@@ -17,20 +17,23 @@ impl Step<'_> {
         let (now, router) = (self.router.now, &mut self.router);
         match output {
             StoreOutput::Persist {
-                ticket,
+                commit_group,
                 records,
                 syncs,
                 attributions,
             } => router.out.push(Output::Persist {
                 store,
-                ticket,
+                commit_group,
                 records,
                 syncs,
                 attributions,
             }),
-            StoreOutput::Checkpoint { ticket, image } => router.out.push(Output::Checkpoint {
+            StoreOutput::Checkpoint {
+                commit_group,
+                image,
+            } => router.out.push(Output::Checkpoint {
                 store,
-                ticket,
+                commit_group,
                 image,
             }),
             StoreOutput::Published { tree, revision } => router.out.push(Output::Published {
@@ -65,12 +68,12 @@ impl Step<'_> {
                     router.out.push(Output::CancelResolve { store, flight });
                 }
             }
-            StoreOutput::Errand {
-                errand,
+            StoreOutput::OutgoingRequest {
+                outgoing,
                 target,
                 request,
                 timeout_ms,
-            } => self.store_request(store, errand, &target, request, timeout_ms),
+            } => self.store_request(store, outgoing, &target, request, timeout_ms),
             StoreOutput::Gossip { link, bytes } => {
                 self.replication.send(router, &store, link, bytes)
             }
@@ -94,7 +97,7 @@ impl Step<'_> {
                 );
             }
             StoreOutput::Records {
-                errand,
+                outgoing,
                 store: strong,
                 edits,
                 fence,
@@ -106,7 +109,7 @@ impl Step<'_> {
                 };
                 let write = self.writer.stamped(now, write, Vec::new());
                 let target = StoreAddress::new(router.node().clone(), strong);
-                let origin = Origin::Rule { store, errand };
+                let origin = Origin::Rule { store, outgoing };
                 self.writer
                     .write(router, origin, &target, write, REACTION_TIMEOUT_MS);
             }
@@ -117,14 +120,14 @@ impl Step<'_> {
     fn store_request(
         &mut self,
         store: StoreName,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         target: &StoreAddress,
         request: Request,
         timeout_ms: u64,
     ) {
         let topic = self.replication.topics.named(&store, target.node());
-        let origin = Origin::Store { store, errand };
-        let (Some(link), &Request::MarkCheckpoint { mark, piece }) = (topic, &request) else {
+        let origin = Origin::Store { store, outgoing };
+        let (Some(link), &Request::CompactionCheckpoint { mark, piece }) = (topic, &request) else {
             return self.router.request(origin, target, request, timeout_ms);
         };
         let id = self.router.await_topic(origin, timeout_ms);

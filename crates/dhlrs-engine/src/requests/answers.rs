@@ -54,8 +54,8 @@ impl Router<'_> {
                 self.send(&peer, Message::answer(id, result));
             }
             Origin::Call(call) => self.out.push(Output::Answer { call, result }),
-            Origin::Store { store, errand } | Origin::Rule { store, errand } => {
-                self.store_input(&store, StoreInput::ErrandDone { errand, result });
+            Origin::Store { store, outgoing } | Origin::Rule { store, outgoing } => {
+                self.store_input(&store, StoreInput::OutgoingAnswered { outgoing, result });
             }
             Origin::Trigger(store) => {
                 if let Err(refusal) = result {

@@ -36,7 +36,9 @@ fn kind_and_path(request: &Request) -> (&'static str, &str) {
         Request::ExpiringPaths { path, .. } => ("a read of deadlines", path.as_str()),
         Request::Changes { .. } | Request::NextChanges(_) => ("a request of a mirror", ""),
         Request::Status { .. } | Request::Feeds { .. } => ("a request for the status", ""),
-        Request::Checkpoint | Request::MarkCheckpoint { .. } => ("a request for a checkpoint", ""),
+        Request::Checkpoint | Request::CompactionCheckpoint { .. } => {
+            ("a request for a checkpoint", "")
+        }
         Request::PruneBlobs { .. } => ("a pruning of attachments", ""),
         Request::Drafts(_) => ("a request about drafts", ""),
         Request::Control(_) => ("a request about grants", ""),

@@ -6,7 +6,7 @@ use dhlrs_blob::BlobId;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::FlightId;
-use dhlrs_store::ErrandId;
+use dhlrs_store::OutgoingId;
 
 use crate::access::Sight;
 use crate::port::CallId;
@@ -24,9 +24,15 @@ pub(crate) enum Origin {
     /// A call by this process's own code.
     Call(CallId),
     /// A local store that sends a request to another store.
-    Store { store: StoreName, errand: ErrandId },
+    Store {
+        store: StoreName,
+        outgoing: OutgoingId,
+    },
     /// A write by a rule. If the write is lost, the rule retries it as long as its conditions hold.
-    Rule { store: StoreName, errand: ErrandId },
+    Rule {
+        store: StoreName,
+        outgoing: OutgoingId,
+    },
     /// A write by a trigger of this store. A refusal becomes a warning.
     Trigger(StoreName),
     /// A part of the engine that uses the router.

@@ -18,7 +18,7 @@ impl Stores {
 
     /// Returns the stores in which the permits give a right, sorted by name.
     pub(crate) fn names_in(&self, permits: &[Permit]) -> Vec<StoreName> {
-        if !permits.iter().all(Permit::has_places) {
+        if !permits.iter().all(Permit::has_scopes) {
             return self.names();
         }
         let mut names = BTreeSet::new();

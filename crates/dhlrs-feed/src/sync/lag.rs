@@ -109,7 +109,7 @@ impl AntiEntropy {
 
     /// Returns the highest sequence number of the feed that any peer has acknowledged, or 0. O(links · log feeds).
     #[must_use]
-    pub fn heard_upto(&self, feed: &FeedId) -> u64 {
+    pub fn acknowledged_upto(&self, feed: &FeedId) -> u64 {
         let held = self.set.head(feed).seq;
         let peers = self.peers.values();
         let peers = peers.filter(|peer| peer.is_known && !peer.refused.contains(feed));

@@ -11,7 +11,7 @@ pub(crate) enum StoreKind {
     Replicated,
     Rules {
         #[cfg(feature = "rules")]
-        ruling: dhlrs_store::Ruling,
+        rule_config: dhlrs_store::RuleConfig,
     },
     Mirror(Mirroring),
     Strong(ClusterNames),

@@ -113,7 +113,7 @@ impl StoreOptions {
     pub fn rules(name: &str, text: &str) -> Self {
         let kind = StoreKind::Rules {
             #[cfg(feature = "rules")]
-            ruling: dhlrs_store::Ruling {
+            rule_config: dhlrs_store::RuleConfig {
                 text: Some(text.to_owned()),
                 ..Default::default()
             },

@@ -24,7 +24,7 @@ pub(super) struct OpenLog<V: Vfs> {
     recorder: Recorder<V>,
     /// The error after which the log has to be opened again.
     failure: Option<StorageError>,
-    last_ticket: u64,
+    last_group: u64,
     checkpoint: Option<JoinHandle<()>>,
     check: Option<JoinHandle<()>>,
     written: Arc<Mutex<Written>>,
@@ -85,7 +85,7 @@ impl<V: Vfs> OpenLog<V> {
             berth: berth.clone(),
             log,
             failure,
-            last_ticket: 0,
+            last_group: 0,
             checkpoint: None,
             written: Arc::default(),
             check: None,
@@ -122,7 +122,7 @@ impl<V: Vfs> OpenLog<V> {
         match job {
             Job::Persist { recoveries, .. } if recoveries < self.worker.recoveries.get() => {}
             Job::Persist {
-                ticket,
+                commit_group,
                 records,
                 syncs,
                 attributions,
@@ -134,13 +134,19 @@ impl<V: Vfs> OpenLog<V> {
                     // if the process is killed.
                     self.recorder
                         .record(&store, self.log.durable(), attributions);
-                    self.last_ticket = ticket;
-                    self.worker.report(Input::Durable { store, ticket })?;
+                    self.last_group = commit_group;
+                    self.worker.report(Input::Durable {
+                        store,
+                        commit_group,
+                    })?;
                 }
             }
-            Job::Checkpoint { ticket, image } => {
+            Job::Checkpoint {
+                commit_group,
+                image,
+            } => {
                 join(&mut self.checkpoint);
-                if ticket != self.last_ticket {
+                if commit_group != self.last_group {
                     return self.worker.report(Input::Checkpointed {
                         store,
                         is_written: false,

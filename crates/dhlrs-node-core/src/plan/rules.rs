@@ -39,18 +39,18 @@ pub(super) fn check_rules(stores: &mut [StoreOptions], stored: &[String]) -> Res
     });
     let paths: BTreeMap<StoreName, Path<'static>> = paths.collect();
     for options in stores {
-        let StoreKind::Rules { ruling } = &mut options.kind else {
+        let StoreKind::Rules { rule_config } = &mut options.kind else {
             continue;
         };
         let name = options.name.clone()?;
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
-        if options.pace.is_some() && ruling.reactions_max.is_some() {
+        if options.pace.is_some() && rule_config.reactions_max.is_some() {
             return Err(wrong(
                 "a rule store can have the option `brake` or the option `pace`, but not both"
                     .to_owned(),
             ));
         }
-        let leader_of = match &ruling.reacts {
+        let leader_of = match &rule_config.reacts {
             Some(Reacts::LeaderOf(store)) => Some(store),
             _ => None,
         };
@@ -59,7 +59,7 @@ pub(super) fn check_rules(stores: &mut [StoreOptions], stored: &[String]) -> Res
                 "reacts=//{store} needs a strong store of that name: add --cluster {store}"
             )));
         }
-        let Some(rules) = ruling.check(&name, &known).map_err(wrong)? else {
+        let Some(rules) = rule_config.check(&name, &known).map_err(wrong)? else {
             continue;
         };
         dhlrs_store::check_writes(&rules, &mirrors, leader_of).map_err(wrong)?;
@@ -84,14 +84,14 @@ pub(super) fn check_rules(stores: &mut [StoreOptions], stored: &[String]) -> Res
         }
         known.insert(name.clone(), dhlrs_store::rules_read(&rules));
         if !stored.iter().any(|found| found == name.as_str()) {
-            new.push((name, ruling.clone(), rules));
+            new.push((name, rule_config.clone(), rules));
         }
     }
     let mut catalog = StoreCatalog::new(known, mirrors);
     (catalog.replicas, catalog.strong) = (replicas, strong);
-    for (name, ruling, rules) in new {
+    for (name, rule_config, rules) in new {
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
-        ruling.check_reacts(&rules, &catalog).map_err(wrong)?;
+        rule_config.check_reacts(&rules, &catalog).map_err(wrong)?;
     }
     Ok(())
 }

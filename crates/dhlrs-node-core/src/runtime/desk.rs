@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use dhlrs_expr::Outcome;
-use dhlrs_store::{ErrandId, Workers};
+use dhlrs_store::{OutgoingId, Workers};
 
 use crate::mailbox::work::{PollReply, WorkerAttempt, WorkerPoll};
 
@@ -28,13 +28,13 @@ pub(crate) struct Desk {
     /// The calls that the store has started, and no worker has fetched yet.
     offers: VecDeque<Offer>,
     /// The outcomes that the store has not received yet.
-    pub(super) outcomes: Vec<(ErrandId, Outcome)>,
+    pub(super) outcomes: Vec<(OutgoingId, Outcome)>,
     /// The workers as the store knows them.
     pub(super) reported: Workers,
 }
 
 struct Offer {
-    errand: ErrandId,
+    outgoing: OutgoingId,
     attempt: WorkerAttempt,
     /// The monotonic time in ms at which the store has started the call.
     at_ms: u64,
@@ -52,15 +52,15 @@ struct Worker {
 
 struct Attempt {
     /// `None`: the attempt has timed out, but still occupies its worker.
-    errand: Option<ErrandId>,
+    outgoing: Option<OutgoingId>,
     /// The monotonic time in ms at which the worker has fetched it.
     began_ms: u64,
 }
 
 impl Desk {
-    pub(super) fn offer(&mut self, at_ms: u64, errand: ErrandId, attempt: WorkerAttempt) {
+    pub(super) fn offer(&mut self, at_ms: u64, outgoing: OutgoingId, attempt: WorkerAttempt) {
         self.offers.push_back(Offer {
-            errand,
+            outgoing,
             attempt,
             at_ms,
         });
@@ -69,7 +69,7 @@ impl Desk {
 
     /// Gives the running attempt of a call, if any, to a store that has reopened and starts the call again. Withdraws an
     /// earlier offer of the call. Returns whether an attempt runs.
-    pub(super) fn adopt(&mut self, trace_id: &str, errand: ErrandId) -> bool {
+    pub(super) fn adopt(&mut self, trace_id: &str, outgoing: OutgoingId) -> bool {
         self.offers
             .retain(|offer| !offer.attempt.id.starts_with(trace_id));
         let attempts = self
@@ -78,8 +78,8 @@ impl Desk {
             .flat_map(|worker| &mut worker.attempts);
         let running = attempts
             .filter(|(id, _)| id.starts_with(trace_id))
-            .find_map(|(_, attempt)| attempt.errand.as_mut());
-        running.map(|earlier| *earlier = errand).is_some()
+            .find_map(|(_, attempt)| attempt.outgoing.as_mut());
+        running.map(|earlier| *earlier = outgoing).is_some()
     }
 
     pub(super) fn poll(&mut self, now_ms: u64, poll: WorkerPoll, reply: PollReply) {
@@ -106,10 +106,11 @@ impl Desk {
             .workers
             .values_mut()
             .find_map(|worker| worker.attempts.remove(id));
-        let errand = attempt.and_then(|attempt| attempt.errand);
-        self.outcomes.extend(errand.map(|errand| (errand, outcome)));
+        let outgoing = attempt.and_then(|attempt| attempt.outgoing);
+        self.outcomes
+            .extend(outgoing.map(|outgoing| (outgoing, outcome)));
         self.deal(now_ms);
-        errand.is_some()
+        outgoing.is_some()
     }
 
     /// Ends the polls, workers, attempts and offers whose time is over. `timeout_ms` limits each attempt.
@@ -137,7 +138,7 @@ impl Desk {
             .offers
             .pop_front_if(|offer| now_ms - offer.at_ms >= OFFER_MS_MAX)
         {
-            self.outcomes.push((offer.errand, Outcome::Unavailable));
+            self.outcomes.push((offer.outgoing, Outcome::Unavailable));
         }
     }
 
@@ -146,7 +147,7 @@ impl Desk {
             let timed_out = worker
                 .attempts
                 .values()
-                .filter(|attempt| attempt.errand.is_none());
+                .filter(|attempt| attempt.outgoing.is_none());
             worker.at_once.max(worker.attempts.len()) - timed_out.count()
         };
         Workers {
@@ -175,10 +176,10 @@ impl Desk {
                 && let Some(offer) = self.offers.pop_front()
             {
                 bytes += offer.attempt.call.len();
-                let (errand, began_ms) = (Some(offer.errand), now_ms);
+                let (outgoing, began_ms) = (Some(offer.outgoing), now_ms);
                 worker
                     .attempts
-                    .insert(offer.attempt.id.clone(), Attempt { errand, began_ms });
+                    .insert(offer.attempt.id.clone(), Attempt { outgoing, began_ms });
                 attempts.push(offer.attempt);
             }
             worker.answer(now_ms, attempts);
@@ -197,7 +198,7 @@ impl Worker {
 }
 
 impl Attempt {
-    fn fail(&mut self, why: &str) -> Option<(ErrandId, Outcome)> {
-        Some((self.errand.take()?, Outcome::NoAnswer { why: why.into() }))
+    fn fail(&mut self, why: &str) -> Option<(OutgoingId, Outcome)> {
+        Some((self.outgoing.take()?, Outcome::NoAnswer { why: why.into() }))
     }
 }

@@ -10,7 +10,7 @@ use dhlrs_bag::formats::text_to_json;
 use dhlrs_engine::Input;
 use dhlrs_expr::{Fields, FunctionOptions, Outcome, argument_to_json};
 use dhlrs_path::StoreName;
-use dhlrs_store::ErrandId;
+use dhlrs_store::OutgoingId;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, Id, JoinSet};
@@ -156,7 +156,7 @@ pub(crate) struct FunctionTasks {
 
 struct Running {
     store: StoreName,
-    errand: ErrandId,
+    outgoing: OutgoingId,
     key: String,
     task: AbortHandle,
 }
@@ -176,7 +176,7 @@ impl FunctionTasks {
     /// Starts a call of a registered function. Each store limits its calls in flight.
     pub(crate) fn start(
         &mut self,
-        (store, errand): (StoreName, ErrandId),
+        (store, outgoing): (StoreName, OutgoingId),
         name: String,
         call: FunctionCall,
     ) {
@@ -186,7 +186,7 @@ impl FunctionTasks {
         // A store that reopens starts its pending calls again. A second attempt would let the first land after later calls.
         let mut running = self.running.values_mut();
         if let Some(first) = running.find(|own| own.key == call.key && own.store == store) {
-            first.errand = errand;
+            first.outgoing = outgoing;
             return;
         }
         let key = call.key.clone();
@@ -202,7 +202,7 @@ impl FunctionTasks {
             task.id(),
             Running {
                 store,
-                errand,
+                outgoing,
                 key,
                 task,
             },
@@ -235,10 +235,13 @@ impl FunctionTasks {
                     (error.id(), Outcome::NoAnswer { why })
                 }
             };
-            if let Some(Running { store, errand, .. }) = self.running.remove(&id) {
+            if let Some(Running {
+                store, outgoing, ..
+            }) = self.running.remove(&id)
+            {
                 return Some(Input::Called {
                     store,
-                    errand,
+                    outgoing,
                     outcome,
                 });
             }

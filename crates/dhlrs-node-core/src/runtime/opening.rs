@@ -128,7 +128,7 @@ impl NodeDriver {
                 engine.open_store(config, resolvers)
             }
             #[cfg(feature = "rules")]
-            StoreKind::Rules { ruling } => engine.open_rules(config, resolvers, ruling),
+            StoreKind::Rules { rule_config } => engine.open_rules(config, resolvers, rule_config),
             #[cfg(not(feature = "rules"))]
             StoreKind::Rules { .. } => {
                 let message =

@@ -61,7 +61,7 @@ impl NodeDriver {
             }
             Output::Persist {
                 store,
-                ticket,
+                commit_group,
                 records,
                 syncs,
                 attributions,
@@ -69,7 +69,7 @@ impl NodeDriver {
                 let recoveries = self.disks.get(&store).map_or(0, Disk::recoveries);
                 let job = Job::Persist {
                     recoveries,
-                    ticket,
+                    commit_group,
                     records,
                     syncs,
                     attributions,
@@ -78,10 +78,16 @@ impl NodeDriver {
             }
             Output::Checkpoint {
                 store,
-                ticket,
+                commit_group,
                 image,
             } => {
-                self.job(store, Job::Checkpoint { ticket, image });
+                self.job(
+                    store,
+                    Job::Checkpoint {
+                        commit_group,
+                        image,
+                    },
+                );
             }
             Output::Blob {
                 store,
@@ -218,17 +224,17 @@ impl NodeDriver {
             Output::Call { .. } if self.commands.is_closed() => {}
             Output::Call {
                 store,
-                errand,
+                outgoing,
                 function,
                 key,
                 arguments,
             } => {
                 let call = FunctionCall::new(key, arguments);
                 if self.functions.has(&function) {
-                    self.functions.start((store, errand), function, call);
+                    self.functions.start((store, outgoing), function, call);
                 } else {
                     #[cfg(feature = "rules")]
-                    self.offer_call((store, function), errand, &call);
+                    self.offer_call((store, function), outgoing, &call);
                 }
             }
             Output::Log { store, line } => self.state.log.line(store.as_str(), &line),

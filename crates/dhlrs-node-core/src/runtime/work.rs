@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_engine::Input;
 use dhlrs_expr::{FunctionOptions, Outcome};
-use dhlrs_store::{ErrandId, Store};
+use dhlrs_store::{OutgoingId, Store};
 use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::mailbox::work::{DeskName, WorkRequest, WorkerAttempt};
@@ -17,7 +17,7 @@ use crate::runtime::function_tasks::FunctionCall;
 const LATE_SUCCESSES_MAX: usize = 256;
 
 impl NodeDriver {
-    pub(super) fn offer_call(&mut self, name: DeskName, errand: ErrandId, call: &FunctionCall) {
+    pub(super) fn offer_call(&mut self, name: DeskName, outgoing: OutgoingId, call: &FunctionCall) {
         let (trace_id, now_ms) = (call.trace_id(), self.clock.now().monotonic_ms);
         let mut successes = self.late_successes.iter();
         if let Some((.., outcome)) =
@@ -26,20 +26,20 @@ impl NodeDriver {
             let (store, outcome) = (name.0, outcome.clone());
             return self.state.results.push_back(Input::Called {
                 store,
-                errand,
+                outgoing,
                 outcome,
             });
         }
-        if self.desk(name.clone()).adopt(&trace_id, errand) {
+        if self.desk(name.clone()).adopt(&trace_id, outgoing) {
             return;
         }
         // The random part keeps the attempts of one call apart, also across a restart.
-        let id = format!("{trace_id}{:016x}", RandomState::new().hash_one(errand));
+        let id = format!("{trace_id}{:016x}", RandomState::new().hash_one(outgoing));
         let attempt = WorkerAttempt {
             id,
             call: call.to_json(),
         };
-        self.desk(name).offer(now_ms, errand, attempt);
+        self.desk(name).offer(now_ms, outgoing, attempt);
     }
 
     fn desk(&mut self, name: DeskName) -> &mut Desk {
@@ -125,9 +125,9 @@ impl NodeDriver {
                 store.set_workers(function, workers);
                 inputs.push(Input::Tick);
             }
-            let called = |(errand, outcome)| Input::Called {
+            let called = |(outgoing, outcome)| Input::Called {
                 store: name.clone(),
-                errand,
+                outgoing,
                 outcome,
             };
             inputs.extend(desk.outcomes.drain(..).map(called));

@@ -11,7 +11,7 @@ use dhlrs_transport::IncomingMessage;
 use dhlrs_wire::Extra;
 use tokio::time::Duration;
 
-use super::edits::{Edits, REMOVABLE, RetainedMark, is_parsed, joined, label_of_level};
+use super::edits::{Edits, REMOVABLE, RetainedPoint, is_parsed, joined, label_of_level};
 use super::hash;
 use super::levels::TopicMap;
 use super::payload::Payload;
@@ -134,8 +134,8 @@ impl Consumer {
             return Ok(planned(self.removal(path, tree)));
         }
         let hash = (retention != Retention::Passing).then(|| hash(payload));
-        let mark = hash.as_ref().map(|hash| RetainedMark {
-            hash: &hash[..RetainedMark::HASH_DIGITS],
+        let mark = hash.as_ref().map(|hash| RetainedPoint {
+            hash: &hash[..RetainedPoint::HASH_DIGITS],
             owner: &self.owner,
         });
         if let Some(mark) = mark.filter(|_| is_replay)
@@ -165,10 +165,10 @@ impl Consumer {
         may_remove: bool,
         tree: &Tree,
     ) -> Planned {
-        let owner = RetainedMark::DISOWNED;
-        let edits = match tree.stored_node(path).and_then(RetainedMark::of) {
+        let owner = RetainedPoint::DISOWNED;
+        let edits = match tree.stored_node(path).and_then(RetainedPoint::of) {
             Some(_) if may_remove => self.removal(path, tree),
-            Some(mark) => marking(path, RetainedMark { owner, ..mark }),
+            Some(mark) => marking(path, RetainedPoint { owner, ..mark }),
             None => Vec::new(),
         };
         Planned {
@@ -198,9 +198,9 @@ impl Consumer {
     /// Returns the records that have had a retained message of this consumer, and that this connection has not heard of. Each
     /// has a flag for whether its last message was retained.
     pub(super) fn lacking(&self, tree: &Tree) -> Vec<(Path<'static>, bool)> {
-        let is_own = |mark: RetainedMark<'_>| mark.owner == self.owner || mark.owner.is_empty();
+        let is_own = |mark: RetainedPoint<'_>| mark.owner == self.owner || mark.owner.is_empty();
         let records = tree.stored_query(&self.map.pattern);
-        let own = records.filter(|record| RetainedMark::of(*record).is_some_and(is_own));
+        let own = records.filter(|record| RetainedPoint::of(*record).is_some_and(is_own));
         let own = own.map(|record| (record.path(), is_removable(record)));
         own.filter(|(path, _)| self.lacks(path)).collect()
     }
@@ -264,10 +264,10 @@ impl Replay {
 fn without_news(
     path: &Path<'static>,
     record: Option<BagNode<'_>>,
-    mark: RetainedMark<'_>,
+    mark: RetainedPoint<'_>,
     is_outdated: bool,
 ) -> Option<Vec<Edit>> {
-    let needs_mark = match record.and_then(RetainedMark::of) {
+    let needs_mark = match record.and_then(RetainedPoint::of) {
         Some(known) if known.hash == mark.hash => known.owner != mark.owner,
         // The mark keeps the next connection from taking the replay for a missed message.
         _ if is_outdated => record.is_some_and(|record| !is_removable(record)),
@@ -280,7 +280,7 @@ fn without_news(
     })
 }
 
-fn marking(path: &Path<'static>, mark: RetainedMark<'_>) -> Vec<Edit> {
+fn marking(path: &Path<'static>, mark: RetainedPoint<'_>) -> Vec<Edit> {
     vec![Edit::SetAttributes {
         path: path.clone(),
         attributes: mark.attribute(),
@@ -288,11 +288,11 @@ fn marking(path: &Path<'static>, mark: RetainedMark<'_>) -> Vec<Edit> {
 }
 
 /// Returns the attributes that a stored message sets and removes. A passing one has no mark.
-fn attributes(mark: Option<RetainedMark<'_>>, retention: Retention) -> Attributes {
+fn attributes(mark: Option<RetainedPoint<'_>>, retention: Retention) -> Attributes {
     let removable = marks::attribute(REMOVABLE, mark.map_or(Value::Null, |_| true.into()));
     let arrival = (retention != Retention::Replayed).then(|| marks::attribute(STAMP, next_stamp()));
     joined(
-        [Some(removable), mark.map(RetainedMark::attribute), arrival]
+        [Some(removable), mark.map(RetainedPoint::attribute), arrival]
             .iter()
             .flatten(),
     )

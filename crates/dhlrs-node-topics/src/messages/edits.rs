@@ -11,7 +11,7 @@ use dhlrs_store::{SPELLING, STAMP};
 
 use super::payload::Payload;
 
-/// The attribute with the [`RetainedMark`] of a record.
+/// The attribute with the [`RetainedPoint`] of a record.
 pub(super) const RETAINED: &str = "retained";
 /// The attribute that is true if the last message of a record was retained.
 pub(super) const REMOVABLE: &str = "removable";
@@ -20,14 +20,14 @@ const OWN_VALUE: &str = "_value";
 
 /// The last retained message that a record has seen.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RetainedMark<'a> {
+pub(super) struct RetainedPoint<'a> {
     /// A hash of the payload.
     pub(super) hash: &'a str,
     /// The consumer that has received the message, or [`DISOWNED`](Self::DISOWNED). Empty: 0.1 has stored the message.
     pub(super) owner: &'a str,
 }
 
-impl<'a> RetainedMark<'a> {
+impl<'a> RetainedPoint<'a> {
     pub(super) const HASH_DIGITS: usize = 16;
     /// The owner of a record that has stayed although a replay lacked it.
     pub(super) const DISOWNED: &'static str = "-";

@@ -15,7 +15,7 @@ use dhlrs_node_core::{NodeError, NodeErrorKind, NodeHandle, reading_keys};
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_storage::file_names::{BLOBS, FORMAT, OLD, UNCOMPARED};
 use dhlrs_storage::{DataDir, LogPosition, OsVfs, Recovered, Vfs};
-use dhlrs_store::{OldCopy, PastReader, ReturnProgress, Store};
+use dhlrs_store::{OldReplica, PastReader, RejoinProgress, Store};
 use dhlrs_wire::ProblemKind;
 
 /// The interval at which the progress of the comparisons is polled.
@@ -78,7 +78,7 @@ impl OldReplicas {
             shared
                 .report_problem(ProblemKind::JoinIncomplete, old, problem)
                 .await;
-            if outcome.is_ok_and(|progress| progress != Some(ReturnProgress::Done)) {
+            if outcome.is_ok_and(|progress| progress != Some(RejoinProgress::Done)) {
                 self.waiting.insert(store, paths);
             }
         }
@@ -89,21 +89,21 @@ impl OldReplicas {
         &self,
         store: &StoreName,
         paths: Vec<PathBuf>,
-    ) -> Result<Option<ReturnProgress>, NodeError> {
+    ) -> Result<Option<RejoinProgress>, NodeError> {
         if paths.is_empty() {
-            return Ok(Some(ReturnProgress::Done));
+            return Ok(Some(RejoinProgress::Done));
         }
-        let progress = self.with_store(store, |store| store.replica().return_progress());
+        let progress = self.with_store(store, |store| store.replica().rejoin_progress());
         let progress = progress.await.flatten();
         let (dir, name) = (self.dir.clone(), store.clone());
         match progress {
-            Some(ReturnProgress::NotBegun) => {
+            Some(RejoinProgress::NotBegun) => {
                 let replicas = on_thread(move || load(&dir, &name, &paths)).await?;
-                self.with_store(store, |store| store.return_from(replicas))
+                self.with_store(store, |store| store.rejoin_from(replicas))
                     .await;
             }
-            Some(ReturnProgress::Done) => on_thread(move || note_compared(&name, &paths)).await?,
-            Some(ReturnProgress::Waiting) | None => {}
+            Some(RejoinProgress::Done) => on_thread(move || note_compared(&name, &paths)).await?,
+            Some(RejoinProgress::Waiting) | None => {}
         }
         Ok(progress)
     }
@@ -129,7 +129,7 @@ pub(crate) async fn on_thread<T: Send + 'static>(
     })?
 }
 
-fn load(dir: &Path, store: &StoreName, paths: &[PathBuf]) -> Result<Vec<OldCopy>, NodeError> {
+fn load(dir: &Path, store: &StoreName, paths: &[PathBuf]) -> Result<Vec<OldReplica>, NodeError> {
     let data = DataDir::beside(OsVfs::new(), dir)?;
     let mut replicas = Vec::new();
     for path in paths {
@@ -150,7 +150,7 @@ fn note_compared(store: &StoreName, paths: &[PathBuf]) -> Result<(), NodeError> 
 }
 
 /// Reads a whole log. `None`: the store is not a replica.
-fn read(data: &DataDir<OsVfs>, store: &StoreName) -> Result<Option<OldCopy>, NodeError> {
+fn read(data: &DataDir<OsVfs>, store: &StoreName) -> Result<Option<OldReplica>, NodeError> {
     let folder = data.store_dir(store.as_str())?;
     let keys = reading_keys(data.dir())?;
     let keys = keys.ok_or_else(|| failed_at(&folder)(io::Error::other("its key is missing")))?;
@@ -165,7 +165,7 @@ fn read(data: &DataDir<OsVfs>, store: &StoreName) -> Result<Option<OldCopy>, Nod
         };
         taken.map(|()| true).map_err(failed_at(&folder))
     })?;
-    reader.into_old_copy().map_err(failed_at(&folder))
+    reader.into_old_replica().map_err(failed_at(&folder))
 }
 
 /// Gives a store the attachments of its old replica. Attachments are immutable, so a hard link is sufficient.

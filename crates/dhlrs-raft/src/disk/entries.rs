@@ -136,16 +136,16 @@ mod tests {
 
     use super::*;
     use crate::protocol::format::PlainLogId;
-    use crate::protocol::raft_config::Ticket;
+    use crate::protocol::raft_config::CommitGroup;
 
     fn entry(index: u64) -> Entry {
-        let ticket = Ticket {
+        let commit_group = CommitGroup {
             lead: 1,
             records: format!("{index:9}").repeat(1_000).into(),
         };
         Entry {
             log_id: PlainLogId { term: 1, index }.into(),
-            payload: EntryPayload::Normal(ticket),
+            payload: EntryPayload::Normal(commit_group),
         }
     }
 

@@ -107,17 +107,17 @@ impl PendingEntries {
         take: &mut dyn FnMut(LogPiece<'_>) -> bool,
     ) -> bool {
         let reading = &mut self.reading;
-        let is_group = |entry: &&Entry| matches!(&entry.payload, EntryPayload::Normal(ticket) if !ticket.records.is_empty());
+        let is_group = |entry: &&Entry| matches!(&entry.payload, EntryPayload::Normal(commit_group) if !commit_group.records.is_empty());
         let mut groups = Vec::from_iter(reading.entries().filter(is_group));
         match committed.filter(|id| reading.entries().any(|entry| entry.log_id == *id)) {
             Some(last) => groups.retain(|entry| entry.log_id.index <= last.index),
             None => drop(groups.pop()),
         }
         let wants_more = groups.iter().all(|entry| match &entry.payload {
-            EntryPayload::Normal(ticket) => {
+            EntryPayload::Normal(commit_group) => {
                 take(LogPiece::Time(self.stored_ms.get(&entry.log_id).copied()))
                     && take(LogPiece::Group {
-                        records: &ticket.records,
+                        records: &commit_group.records,
                     })
             }
             _ => true,
@@ -134,19 +134,19 @@ impl PendingEntries {
 mod tests {
     use super::*;
     use crate::protocol::format::PlainLogId;
-    use crate::protocol::raft_config::Ticket;
+    use crate::protocol::raft_config::CommitGroup;
 
     /// Returns the groups that count among the entries `a`, an empty one, `b` and `c` of term 1.
     fn passed(committed: Option<(u64, u64)>) -> String {
         let mut pending = PendingEntries::default();
         for (records, index) in ["a", "", "b", "c"].into_iter().zip(0..) {
-            let ticket = Ticket {
+            let commit_group = CommitGroup {
                 records: records.into(),
-                ..Ticket::default()
+                ..CommitGroup::default()
             };
             pending.reading.content.entries.insert(Entry {
                 log_id: PlainLogId { term: 1, index }.into(),
-                payload: EntryPayload::Normal(ticket),
+                payload: EntryPayload::Normal(commit_group),
             });
         }
         let mut groups = Vec::new();

@@ -264,9 +264,9 @@ impl MemberReading {
     }
 
     /// Returns the records of the store that follow its snapshot, up to the first missing entry.
-    pub fn tickets(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn commit_groups(&self) -> impl Iterator<Item = &[u8]> {
         self.entries().filter_map(|entry| match &entry.payload {
-            EntryPayload::Normal(ticket) => Some(&ticket.records[..]),
+            EntryPayload::Normal(commit_group) => Some(&commit_group.records[..]),
             _ => None,
         })
     }

@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use crate::disk::log::open_one;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::protocol::format::{MemberRecord, PlainLogId, Record, encode};
-use crate::protocol::raft_config::{Entry, MemberId, Membership, Ticket, Vote, random};
+use crate::protocol::raft_config::{CommitGroup, Entry, MemberId, Membership, Vote, random};
 
 /// The result of [`recover`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,9 +83,9 @@ pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recove
             ),
             entry(
                 2,
-                EntryPayload::Normal(Ticket {
+                EntryPayload::Normal(CommitGroup {
                     records,
-                    ..Ticket::default()
+                    ..CommitGroup::default()
                 }),
             ),
         ];

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::migrate;
 use crate::protocol::raft_config::{
-    Entry, GroupId, LogId, MemberId, Membership, SnapshotMeta, StoredMembership, Term, Ticket, Vote,
+    CommitGroup, Entry, GroupId, LogId, MemberId, Membership, SnapshotMeta, StoredMembership, Term,
+    Vote,
 };
 
 /// One record of a member's log or checkpoint.
@@ -58,7 +59,7 @@ pub(crate) struct PlainEntry {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Payload {
     Blank,
-    Ticket(Ticket),
+    CommitGroup(CommitGroup),
     Membership(PlainMembership),
 }
 
@@ -88,9 +89,9 @@ pub(crate) type DecodeError =
 pub(crate) fn decode(bytes: &[u8]) -> Result<Record, DecodeError> {
     let (mut record, tail) = postcard::take_from_bytes(bytes)?;
     if let Record::Entry(entry) = &mut record
-        && let Payload::Ticket(ticket) = &mut entry.payload
+        && let Payload::CommitGroup(commit_group) = &mut entry.payload
     {
-        migrate::add_writers(ticket, tail);
+        migrate::add_writers(commit_group, tail);
     }
     Ok(record)
 }
@@ -131,7 +132,7 @@ impl From<&Entry> for PlainEntry {
     fn from(entry: &Entry) -> Self {
         let payload = match &entry.payload {
             EntryPayload::Blank => Payload::Blank,
-            EntryPayload::Normal(ticket) => Payload::Ticket(ticket.clone()),
+            EntryPayload::Normal(commit_group) => Payload::CommitGroup(commit_group.clone()),
             EntryPayload::Membership(membership) => Payload::Membership(membership.into()),
         };
         let id = entry.log_id.into();
@@ -143,7 +144,7 @@ impl From<PlainEntry> for Entry {
     fn from(entry: PlainEntry) -> Self {
         let payload = match entry.payload {
             Payload::Blank => EntryPayload::Blank,
-            Payload::Ticket(ticket) => EntryPayload::Normal(ticket),
+            Payload::CommitGroup(commit_group) => EntryPayload::Normal(commit_group),
             Payload::Membership(membership) => EntryPayload::Membership(membership.into()),
         };
         let log_id = entry.id.into();
@@ -190,7 +191,7 @@ impl From<PlainMeta> for SnapshotMeta {
 pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     const OVERHEAD_BYTES: usize = 32;
     match &entry.payload {
-        EntryPayload::Normal(ticket) => OVERHEAD_BYTES + ticket.records.len(),
+        EntryPayload::Normal(commit_group) => OVERHEAD_BYTES + commit_group.records.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => OVERHEAD_BYTES,
     }
 }
@@ -206,7 +207,7 @@ mod tests {
             group: Some(6),
             shards: 1,
         };
-        let ticket = Ticket {
+        let commit_group = CommitGroup {
             lead: 9,
             records: vec![7, 8].into(),
         };
@@ -221,7 +222,10 @@ mod tests {
                 Record::Vote((&Vote::new_committed(2, 5)).into()),
                 &[1, 2, 5, 1],
             ),
-            (entry(Payload::Ticket(ticket)), &[2, 2, 3, 1, 9, 2, 7, 8]),
+            (
+                entry(Payload::CommitGroup(commit_group)),
+                &[2, 2, 3, 1, 9, 2, 7, 8],
+            ),
             (
                 entry(Payload::Membership((&membership).into())),
                 &[2, 2, 3, 2, 1, 1, 4, 1, 5],

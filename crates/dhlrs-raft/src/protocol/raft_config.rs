@@ -18,12 +18,12 @@ pub(crate) type GroupId = u64;
 /// The content of an entry: the records of one commit group. An entry without records serves only to commit the entries
 /// before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Ticket {
+pub(crate) struct CommitGroup {
     pub(crate) lead: u64,
     pub(crate) records: Bytes,
 }
 
-impl fmt::Display for Ticket {
+impl fmt::Display for CommitGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes of lead {:x}", self.records.len(), self.lead)
     }
@@ -31,7 +31,7 @@ impl fmt::Display for Ticket {
 
 openraft::declare_raft_types!(
     pub(crate) Types:
-        D = Ticket,
+        D = CommitGroup,
         R = (),
         NodeId = MemberId,
         Node = EmptyNode,
@@ -39,7 +39,7 @@ openraft::declare_raft_types!(
 );
 
 pub(crate) type Term = CommittedLeaderId<u64>;
-pub(crate) type Entry = openraft::Entry<Term, EntryPayload<Ticket, Membership>>;
+pub(crate) type Entry = openraft::Entry<Term, EntryPayload<CommitGroup, Membership>>;
 pub(crate) type LogId = openraft::LogId<Term>;
 pub(crate) type Vote = openraft::Vote<LeaderId<u64, MemberId>>;
 pub(crate) type Membership = openraft::Membership<MemberId, EmptyNode>;

@@ -16,7 +16,7 @@ use crate::machine::Raft;
 use crate::mutex::lock;
 use crate::protocol::message::{Answer, Call, MemberInfo, Message, NOTICE};
 use crate::protocol::raft_config::{
-    GroupId, MemberId, Snapshot, SnapshotData, Ticket, Types, Vote,
+    CommitGroup, GroupId, MemberId, Snapshot, SnapshotData, Types, Vote,
 };
 use crate::state::Shared;
 use crate::tasks::history_copy;
@@ -43,7 +43,7 @@ pub(crate) struct Serving {
     pub(crate) raft: Arc<OnceLock<Raft>>,
     pub(crate) answers: mpsc::Sender<StrongOutput>,
     /// The newest proposal. An earlier proposal that was not consumed belongs to an earlier period of leadership.
-    pub(crate) proposal: watch::Sender<Ticket>,
+    pub(crate) proposal: watch::Sender<CommitGroup>,
     /// The sequence number of the store's newest `Confirm`.
     pub(crate) confirm: watch::Sender<u64>,
     pub(crate) incoming: mpsc::Sender<IncomingCall>,
@@ -65,7 +65,7 @@ impl Serving {
         let links = &self.shared.links;
         match output {
             MemberOutput::Store(StrongOutput::Propose { lead, records }) => {
-                self.proposal.send_replace(Ticket { lead, records });
+                self.proposal.send_replace(CommitGroup { lead, records });
             }
             MemberOutput::Store(StrongOutput::Confirm { number }) => {
                 self.confirm.send_replace(number);

@@ -14,7 +14,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 use crate::error::RaftError;
 use crate::machine::Raft;
 use crate::mutex::lock;
-use crate::protocol::raft_config::{MemberId, Ticket, random};
+use crate::protocol::raft_config::{CommitGroup, MemberId, random};
 use crate::state::{Lead, Shared};
 
 /// The interval for polling Raft's state.
@@ -27,12 +27,16 @@ const HEARD_AGE_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Leading {
     shared: Arc<Shared>,
     raft: Raft,
-    proposals: watch::Receiver<Ticket>,
+    proposals: watch::Receiver<CommitGroup>,
     look: Interval,
 }
 
 impl Leading {
-    pub(crate) fn new(shared: Arc<Shared>, raft: Raft, proposals: watch::Receiver<Ticket>) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        raft: Raft,
+        proposals: watch::Receiver<CommitGroup>,
+    ) -> Self {
         let mut look = interval(LOOK_TIME);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
@@ -48,7 +52,7 @@ impl Leading {
             let term = self.follow().await?;
             // Once an entry of this term is applied, the outcome of all earlier entries is known.
             match StrongFault::NoEmptyEntry.is_planted()
-                || self.propose(term, Ticket::default()).await
+                || self.propose(term, CommitGroup::default()).await
             {
                 true => self.lead(term).await?,
                 // While Raft hands over leadership, it refuses each proposal at once.
@@ -98,12 +102,12 @@ impl Leading {
                     false => return Ok(()),
                 },
             }
-            let ticket = self.proposals.borrow_and_update().clone();
-            if ticket.lead != lead && !StrongFault::OldTicketProposed.is_planted() {
+            let commit_group = self.proposals.borrow_and_update().clone();
+            if commit_group.lead != lead && !StrongFault::OldGroupProposed.is_planted() {
                 continue;
             }
             let proposed = Instant::now();
-            if !self.propose(term, ticket).await {
+            if !self.propose(term, commit_group).await {
                 return Ok(());
             }
             lock(&self.shared.commits).add(proposed.elapsed());
@@ -112,11 +116,11 @@ impl Leading {
 
     /// Proposes a commit group. Returns whether the group was applied before this member lost its quorum or its
     /// leadership of `term`.
-    async fn propose(&mut self, term: u64, ticket: Ticket) -> bool {
+    async fn propose(&mut self, term: u64, commit_group: CommitGroup) -> bool {
         let (responder, mut applied) = ProgressResponder::complete_only();
         let write = self
             .raft
-            .write(ticket)
+            .write(commit_group)
             .with_leader(term)
             .responder(responder);
         if write.await.is_err() {

@@ -23,7 +23,7 @@ fn no_empty_entry_before_leading() {
 #[test]
 fn a_ticket_of_an_old_lead_proposed() {
     is_found(
-        StrongFault::OldTicketProposed,
+        StrongFault::OldGroupProposed,
         executions::a_ticket_of_an_old_lead_is_dropped,
     );
 }

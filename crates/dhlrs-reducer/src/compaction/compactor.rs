@@ -4,11 +4,11 @@ use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{FeedEnd, FeedId, Payload};
 use dhlrs_policy::Policies;
 
-use crate::compaction::mark_trial::TriedBase;
+use crate::compaction::compaction_trial::TriedBase;
 use crate::compaction::open_conflicts::OpenConflicts;
 use crate::compaction::replay::replayed_upto;
 use crate::fault::Fault;
-use crate::log::control::{Control, MarkPoint};
+use crate::log::control::{CompactionPoint, Control};
 use crate::log::event_log::EventLog;
 use crate::records::table::RecordTable;
 use crate::tree::world::World;
@@ -78,7 +78,7 @@ impl Compactor {
         }
         let last = log.control.last_mark().cloned();
         let quiet_below = acknowledged(&log.control, head, last.as_ref(), &frontier);
-        log.control.marks.push(MarkPoint {
+        log.control.marks.push(CompactionPoint {
             number: log.control.number,
             frontier: frontier.clone(),
             greatest,
@@ -113,7 +113,7 @@ impl Compactor {
         log: &mut EventLog,
         policies: &Policies,
         frontier: &VersionVector<FeedId>,
-        last: Option<MarkPoint>,
+        last: Option<CompactionPoint>,
         quiet_below: Option<Stamp>,
     ) {
         self.base = replayed_upto(log, &self.base, frontier);
@@ -180,7 +180,7 @@ impl Compactor {
 fn acknowledged(
     control: &Control,
     head: &World,
-    last: Option<&MarkPoint>,
+    last: Option<&CompactionPoint>,
     frontier: &VersionVector<FeedId>,
 ) -> Option<Stamp> {
     let last = last?;

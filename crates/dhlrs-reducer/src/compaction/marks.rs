@@ -21,7 +21,7 @@ impl<'a> CompactionStatus<'a> {
     /// Returns the number of applied events that no compaction point covers yet. If they have created more bag nodes, as
     /// records do, returns the number of those instead.
     #[must_use]
-    pub fn events_since_mark(self) -> u64 {
+    pub fn events_since_compaction(self) -> u64 {
         let feeds = self.head.feeds.iter();
         let since = feeds.map(|(feed, progress)| progress.seq.saturating_sub(self.marked(feed)));
         let new_nodes = self.head.tree.nodes.len().saturating_sub(self.marked_nodes);
@@ -31,7 +31,7 @@ impl<'a> CompactionStatus<'a> {
     /// Whether another compaction point would be useful, because some events other than acknowledgements are not yet
     /// settled. An event is settled once one compaction point has covered it and a second has followed.
     #[must_use]
-    pub fn wants_mark(self) -> bool {
+    pub fn wants_compaction(self) -> bool {
         let newest = self.log.control.marks.last();
         newest.is_some_and(|mark| mark.adds) || self.has_unmarked()
     }

@@ -16,7 +16,7 @@ pub(crate) struct Control {
     pub(crate) feeds: BTreeMap<FeedId, Opened>,
     /// The compaction points that may still be the newest one known to some author, in order. Future events may refer
     /// to any of them.
-    pub(crate) marks: Vec<MarkPoint>,
+    pub(crate) marks: Vec<CompactionPoint>,
 }
 
 /// A feed that was opened.
@@ -38,7 +38,7 @@ pub(crate) struct Closed {
 
 /// An applied compaction point.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MarkPoint {
+pub(crate) struct CompactionPoint {
     pub(crate) number: u64,
     pub(crate) frontier: VersionVector<FeedId>,
     /// The greatest timestamp of the covered events, ignoring invalid events.
@@ -79,12 +79,12 @@ impl Control {
     }
 
     /// The newest compaction point whose record number is at most `number`.
-    pub(crate) fn mark_at(&self, number: u64) -> Option<&MarkPoint> {
+    pub(crate) fn mark_at(&self, number: u64) -> Option<&CompactionPoint> {
         self.marks.iter().rev().find(|mark| mark.number <= number)
     }
 
     /// The newest compaction point that listed new events other than acknowledgements.
-    pub(crate) fn last_mark(&self) -> Option<&MarkPoint> {
+    pub(crate) fn last_mark(&self) -> Option<&CompactionPoint> {
         self.marks.iter().rev().find(|mark| mark.adds)
     }
 

@@ -5,9 +5,9 @@ use dhlrs_feed::{FeedEnd, FeedId};
 use dhlrs_policy::Policies;
 
 use crate::compaction::checkpoint::{decode, encode};
-use crate::compaction::mark_trial::TriedBase;
+use crate::compaction::compaction_trial::TriedBase;
 use crate::view::previous_head::Reset;
-use crate::{CheckpointError, CompactionStatus, MarkTrial, Reducer, ViewChanges};
+use crate::{CheckpointError, CompactionStatus, CompactionTrial, Reducer, ViewChanges};
 
 impl Reducer {
     /// The coverage and the acknowledgements of the compaction points.
@@ -73,7 +73,7 @@ impl Reducer {
     /// When the checkpoint is over [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), or when an event covered by
     /// `ends` depends on an event that is not covered ([`CompactionStatus::leaned_on`]).
     pub fn checkpoint_after(&self, ends: &[(FeedId, FeedEnd)]) -> Result<Vec<u8>, CheckpointError> {
-        self.mark_trial(ends.to_vec()).run()
+        self.compaction_trial(ends.to_vec()).run()
     }
 
     /// Creates the reducer of a store with a root key from the checkpoint of a compaction point.
@@ -115,7 +115,7 @@ impl Reducer {
 
     /// Prepares a dry run of a compaction point at the feed positions `ends`. Costs as much as [`Reducer::image`].
     #[must_use]
-    pub fn mark_trial(&self, ends: Vec<(FeedId, FeedEnd)>) -> MarkTrial {
+    pub fn compaction_trial(&self, ends: Vec<(FeedId, FeedEnd)>) -> CompactionTrial {
         let compactor = &self.compactor;
         let mut before = Self::of(true, compactor.base.clone(), compactor.base_control.clone());
         (before.compactor.base_before).clone_from(&compactor.base_before);
@@ -123,7 +123,7 @@ impl Reducer {
         before.log.tail = self.log.tail.clone();
         before.log.control = self.log.control.clone();
         before.head = self.head.clone();
-        MarkTrial {
+        CompactionTrial {
             before,
             ends,
             after: None,
@@ -135,7 +135,7 @@ impl Reducer {
     ///
     /// Returns `false` if the dry run has no result, or is outdated by a control record or by withdrawn events.
     #[must_use]
-    pub fn use_trial(&mut self, trial: &MarkTrial) -> bool {
+    pub fn use_trial(&mut self, trial: &CompactionTrial) -> bool {
         let holds =
             self.log.control == trial.before.log.control && self.head.has_reduced(&trial.ends);
         self.compactor.tried = trial.after.as_ref().filter(|_| holds).map(|base| {

@@ -302,7 +302,7 @@ impl Reasoner {
 
     /// Sets the rate limit: [`Options::reactions_max`](crate::Options::reactions_max). Use `u64::MAX` for a store that
     /// does not react.
-    pub fn brake_at(&mut self, reactions_max: u64) {
+    pub fn limit_rate_at(&mut self, reactions_max: u64) {
         self.options.reactions_max = reactions_max;
     }
 

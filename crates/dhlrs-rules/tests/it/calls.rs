@@ -250,7 +250,7 @@ fn old_history_calls_only_for_matches_that_still_hold() {
 #[test]
 fn the_rate_limit_bounds_the_waiting_calls() {
     let mut plant = Plant::new(PUMPS);
-    plant.reasoner.brake_at(10);
+    plant.reasoner.limit_rate_at(10);
     for _ in 0..50 {
         plant.step(0, pump("p", 9));
         plant.step(0, pump("p", 1));
@@ -274,7 +274,7 @@ fn a_store_that_does_not_react_logs_no_calls() {
 #[test]
 fn without_a_rate_limit_calls_are_logged_once_the_caller_asks_for_reactions() {
     let mut plant = Plant::new(PUMPS);
-    plant.reasoner.brake_at(u64::MAX);
+    plant.reasoner.limit_rate_at(u64::MAX);
     for bar in [9, 1, 10] {
         plant.step(0, pump("p", bar));
     }

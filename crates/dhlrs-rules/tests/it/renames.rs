@@ -227,10 +227,10 @@ fn a_halted_rule_stays_halted_with_a_new_name_or_a_new_per() {
     for way in [Way::Load, Way::Restart] {
         for name in ["low", "dry"] {
             let mut plant = Plant::new(&format!(r#"rule "low" {LOW}"#));
-            plant.reasoner.brake_at(1);
+            plant.reasoner.limit_rate_at(1);
             plant.tanks.extend([("a", (1, "")), ("b", (1, ""))]);
             plant.step();
-            plant.reasoner.brake_at(100);
+            plant.reasoner.limit_rate_at(100);
             plant.change(way, &format!(r#"rule "{name}" per t {LOW}"#));
             assert_eq!(plant.calls(&done()), [""; 0], "{way:?} {name}");
             assert_eq!(plant.halted.last().unwrap().rule, name);

@@ -37,7 +37,7 @@ impl Storm {
             let frontier: Vec<_> = store.replica().reduced().into_iter().collect();
             let frontier = (store.replica().reduced_control(), frontier);
             let hash = store.state_hash();
-            if let Some((mark, false)) = store.replica().agrees_with_mark() {
+            if let Some((mark, false)) = store.replica().agrees_with_compaction() {
                 let place = node.0;
                 return Err(format!(
                     "n{place} has compacted history at record {mark} to something else"

@@ -8,7 +8,7 @@ use std::ops::Range;
 use dhlrs_bag::Edit;
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex};
-use dhlrs_store::{Mirroring, Ruling};
+use dhlrs_store::{Mirroring, RuleConfig};
 
 use crate::world::set;
 use program::{Calls, Program, Row, STORED, TYPES};
@@ -42,12 +42,14 @@ impl Run {
     }
 
     fn add_rules(&mut self, node: NodeIndex, store: &str, text: String, is_logged: bool) {
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
         self.cluster
-            .add_rules(node, store, ruling, move |config| config.logged = is_logged);
+            .add_rules(node, store, rule_config, move |config| {
+                config.logged = is_logged
+            });
         self.pass(200);
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
 use dhlrs_storage::{Fault, Vfs};
-use dhlrs_store::{Forward, Mirroring, Ruling};
+use dhlrs_store::{Forward, Mirroring, RuleConfig};
 use dhlrs_wire::{Delivery, RefusalKind, Revision};
 
 use crate::world::{World, set, watch};
@@ -56,11 +56,13 @@ impl Plant {
                 }));
             });
         }
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(RULES.to_owned()),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        cluster.add_rules(GATEWAY, "alarms", ruling, |config| config.logged = true);
+        cluster.add_rules(GATEWAY, "alarms", rule_config, |config| {
+            config.logged = true
+        });
         let mirroring = Mirroring::of(&PLANT.parse().unwrap());
         cluster.add_mirror(CENTRE, "copy", mirroring, |config| config.logged = true);
         cluster.run_for(1_000);

@@ -6,7 +6,7 @@ use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_engine::{CallId, Input, Write};
 use dhlrs_sim::{Cluster, Loss, NodeIndex, WireId};
-use dhlrs_store::{Authority, Mirroring, Ruling};
+use dhlrs_store::{Authority, Mirroring, RuleConfig};
 
 use crate::world::set;
 
@@ -58,13 +58,13 @@ impl Pair {
     }
 
     fn add_rules(&mut self, node: NodeIndex, store: &str, text: &str, reacts: &str) {
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text.to_owned()),
             reacts: reacts.parse().ok(),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
         self.cluster
-            .add_rules(node, store, ruling, |config| config.logged = true);
+            .add_rules(node, store, rule_config, |config| config.logged = true);
         self.cluster.run_for(500);
     }
 

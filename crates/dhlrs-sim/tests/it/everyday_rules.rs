@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex};
-use dhlrs_store::{Authority, Mirroring, Ruling};
+use dhlrs_store::{Authority, Mirroring, RuleConfig};
 
 use crate::world::{set, shown};
 
@@ -25,12 +25,12 @@ impl Site {
     }
 
     fn rules(&mut self, node: NodeIndex, store: &str, text: &str) {
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text.to_owned()),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
         self.0
-            .add_rules(node, store, ruling, |config| config.logged = true);
+            .add_rules(node, store, rule_config, |config| config.logged = true);
         self.0.run_for(200);
     }
 

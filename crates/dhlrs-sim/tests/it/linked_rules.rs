@@ -8,7 +8,7 @@ use dhlrs_bag::{Edit, Snapshot};
 use dhlrs_engine::CallId;
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Fate, Happening, Loss, NodeIndex, Weather, WireId};
-use dhlrs_store::{Mirroring, Ruling};
+use dhlrs_store::{Mirroring, RuleConfig};
 
 use oracle::{History, Join, Rows, Source, numbers, rows};
 
@@ -131,11 +131,13 @@ impl Run {
             left.bag(),
             right.bag()
         );
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        (self.cluster).add_rules(self.nodes[at], "out", ruling, |config| config.logged = true);
+        (self.cluster).add_rules(self.nodes[at], "out", rule_config, |config| {
+            config.logged = true
+        });
         let source = Source::Rule(join, least, Box::new([left, right]));
         self.sources.insert((at, "out".to_owned()), source);
     }
@@ -389,7 +391,7 @@ fn planted_faults_are_found() {
         (MirrorFault::IncompleteIsEmpty, "facts that have never been"),
         (MirrorFault::SinceTooHigh, "has never published"),
         (MirrorFault::OldPathKept, "has never published"),
-        (MirrorFault::OriginalsAgeIgnored, "too old"),
+        (MirrorFault::SourceAgeIgnored, "too old"),
         (MirrorFault::AgeTooEarly, "too old"),
     ] {
         fault.plant();

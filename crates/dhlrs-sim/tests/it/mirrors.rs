@@ -4,7 +4,7 @@ use dhlrs_bag::document::{Action, Document};
 use dhlrs_bag::{Edit, GuardedEdit, Position, SortField, Value};
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Dice, Happening, Loss, NodeIndex, WireId};
-use dhlrs_store::{Authority, Mirroring, Ruling};
+use dhlrs_store::{Authority, Mirroring, RuleConfig};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View};
 
 use crate::world::{set, shown};
@@ -220,11 +220,13 @@ fn calls_for_half_an_answer() -> usize {
         fact Right(text = "") at "orders/right.{k}.text"
         rule "alone" when l: Left() not Right(k == l.k) then call tell(k: l.k)
         rule "other" when r: Right() not Left(k == r.k) then call tell(k: r.k)"#;
-    let ruling = Ruling {
+    let rule_config = RuleConfig {
         text: Some(text.to_owned()),
-        ..Ruling::default()
+        ..RuleConfig::default()
     };
-    (pair.cluster).add_rules(pair.edge, "alarms", ruling, |config| config.logged = true);
+    (pair.cluster).add_rules(pair.edge, "alarms", rule_config, |config| {
+        config.logged = true
+    });
     pair.cluster.run_for(3_000);
     let large = |path: &str| Edit::set(path.parse().unwrap(), "x".repeat(200_000)).into();
     pair.write(vec![large("left.k1.text"), large("right.k1.text")]);
@@ -318,11 +320,12 @@ fn rules_react_again_when_their_source_no_longer_reads_a_mirror() {
     let calling = r#"fact Out(k) at "first/Out.*" fresh 30s rule "r" per o when o: Out() then call tell(k: o.k)"#;
     pair.cluster.add_store(pair.edge, "own", |_| {});
     for (store, text) in [("first", copying("orders")), ("second", calling.to_owned())] {
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        pair.cluster.add_rules(pair.edge, store, ruling, |_| {});
+        pair.cluster
+            .add_rules(pair.edge, store, rule_config, |_| {});
     }
     pair.cluster.run_for(3_000);
     let load = Edit::set("rules".parse().unwrap(), copying("own"));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
-use dhlrs_store::Ruling;
+use dhlrs_store::RuleConfig;
 
 use crate::world::{set, shown};
 
@@ -35,12 +35,12 @@ fn site(seed: u64, text: &str) -> (Cluster, NodeIndex) {
     let mut cluster = Cluster::new(seed);
     let node = cluster.add_node("a/p");
     cluster.add_store(node, "main", |config| config.logged = true);
-    let ruling = Ruling {
+    let rule_config = RuleConfig {
         text: Some(text.to_owned()),
         reactions_max: Some(1_000_000),
-        ..Ruling::default()
+        ..RuleConfig::default()
     };
-    cluster.add_rules(node, "r", ruling, |config| config.logged = true);
+    cluster.add_rules(node, "r", rule_config, |config| config.logged = true);
     cluster.run_for(1_000);
     (cluster, node)
 }
@@ -220,11 +220,11 @@ fn chained_rules_count_each_reading_despite_full_disks() {
         rule "next" when p: Copy() c: Count(last != p.n) then set c.n = c.n + 1 set c.last = p.n"#;
     for seed in 0..6 {
         let (mut cluster, node) = site(seed, COPY);
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(COUNT.to_owned()),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        cluster.add_rules(node, "counts", ruling, |config| config.logged = true);
+        cluster.add_rules(node, "counts", rule_config, |config| config.logged = true);
         cluster.crash(node, Loss::Process);
         cluster.restart(node);
         cluster.run_for(1_000);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use dhlrs_bag::Edit;
 use dhlrs_expr::FunctionOptions;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};
-use dhlrs_store::{Authority, Ruling};
+use dhlrs_store::{Authority, RuleConfig};
 
 use crate::world::{set, shown};
 
@@ -13,10 +13,10 @@ const ITEM: &str = r#"fact Item(n: int) at "main/items.{id}" "#;
 const TELL: &str = r#"rule "tell" when i: Item(n == 1) then call tell(id: i.id) "#;
 const CLOSE: &str = r#"rule "close" when i: Item(n == 1) then set i.n = 2 "#;
 
-fn ruling(rules: &str) -> Ruling {
-    Ruling {
+fn rule_config(rules: &str) -> RuleConfig {
+    RuleConfig {
         text: Some([ITEM, rules].concat()),
-        ..Ruling::default()
+        ..RuleConfig::default()
     }
 }
 
@@ -35,10 +35,10 @@ impl Site {
     }
 
     /// Starts the node again, with this configuration of its rule store.
-    fn start(&mut self, ruling: Ruling) {
+    fn start(&mut self, rule_config: RuleConfig) {
         self.cluster.crash(self.node, Loss::Process);
         self.cluster
-            .add_rules(self.node, "r", ruling, |config| config.logged = true);
+            .add_rules(self.node, "r", rule_config, |config| config.logged = true);
         self.cluster.restart(self.node);
         self.cluster.run_for(3_000);
     }
@@ -74,9 +74,9 @@ impl Site {
 #[test]
 fn a_burst_of_calls_is_paced_by_default_also_across_restarts() {
     let mut site = Site::new();
-    site.start(ruling(TELL));
+    site.start(rule_config(TELL));
     site.add(0..1_500);
-    (0..3).for_each(|_| site.start(ruling(TELL)));
+    (0..3).for_each(|_| site.start(rule_config(TELL)));
     // 14 s allow 233 calls after the burst, and each restart may forgive one second.
     assert!((1_000..1_290).contains(&site.calls()), "{}", site.calls());
     site.cluster.run_for(60_000);
@@ -86,7 +86,7 @@ fn a_burst_of_calls_is_paced_by_default_also_across_restarts() {
 #[test]
 fn a_burst_of_writes_is_not_paced() {
     let mut site = Site::new();
-    site.start(ruling(CLOSE));
+    site.start(rule_config(CLOSE));
     site.add(0..1_100);
     site.cluster.run_for(25_000);
     assert_eq!(site.records("paced"), 0);
@@ -105,11 +105,11 @@ fn a_cycle_through_two_replicas_is_paced() {
             config.authority = Some(Authority::Replicated);
         });
         let text = format!(r#"rule "flip" when i: Item(n == {from}) then set i.n = {to}"#);
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             reacts: name.parse().ok(),
-            ..ruling(&text)
+            ..rule_config(&text)
         };
-        cluster.add_rules(node, "r", ruling, |_| {});
+        cluster.add_rules(node, "r", rule_config, |_| {});
         node
     });
     cluster.connect(nodes[0], nodes[1]);
@@ -128,12 +128,12 @@ fn a_cycle_through_two_replicas_is_paced() {
 #[test]
 fn a_halted_rule_stays_halted_without_its_brake() {
     let mut site = Site::new();
-    site.start(Ruling {
+    site.start(RuleConfig {
         reactions_max: Some(5),
-        ..ruling(TELL)
+        ..rule_config(TELL)
     });
     site.add(0..10);
-    site.start(ruling(TELL));
+    site.start(rule_config(TELL));
     assert_eq!((site.records("halted"), site.calls()), (1, 0));
     site.remove("halted.tell");
     assert_eq!(site.calls(), 10);
@@ -143,9 +143,9 @@ fn a_halted_rule_stays_halted_without_its_brake() {
 fn a_new_store_holds_the_existing_matches() {
     let mut site = Site::new();
     site.add(0..2);
-    site.start(ruling(TELL));
+    site.start(rule_config(TELL));
     site.add(2..3);
-    site.start(ruling(TELL));
+    site.start(rule_config(TELL));
     assert_eq!((site.records("old.tell"), site.calls()), (2, 1));
     site.remove("old");
     assert_eq!((site.records("old.tell"), site.calls()), (0, 3));
@@ -157,12 +157,12 @@ fn a_new_rule_holds_the_existing_matches_and_a_changed_one_reacts() {
     let next = [TELL, &other].concat();
     for is_loaded in [false, true] {
         let mut site = Site::new();
-        site.start(ruling(&TELL.replace("n == 1", "n == 7")));
+        site.start(rule_config(&TELL.replace("n == 1", "n == 7")));
         site.add(0..2);
         if is_loaded {
             site.write_rules(Edit::set("rules".parse().unwrap(), [ITEM, &next].concat()));
         } else {
-            site.start(ruling(&next));
+            site.start(rule_config(&next));
         }
         assert_eq!((site.records("old.note"), site.calls()), (2, 2));
     }
@@ -170,9 +170,9 @@ fn a_new_rule_holds_the_existing_matches_and_a_changed_one_reacts() {
 
 #[test]
 fn a_node_holds_the_delays_that_ended_while_another_one_reacted() {
-    let at = |node: &str| Ruling {
+    let at = |node: &str| RuleConfig {
         reacts: node.parse().ok(),
-        ..ruling(&TELL.replace("when", "after 7s when"))
+        ..rule_config(&TELL.replace("when", "after 7s when"))
     };
     let mut site = Site::new();
     site.start(at("b/p"));
@@ -186,13 +186,13 @@ fn a_node_holds_the_delays_that_ended_while_another_one_reacted() {
 fn an_added_rule_holds_its_matches_whenever_the_node_crashes() {
     for crash_ms in 0..12 {
         let mut site = Site::new();
-        site.start(ruling(&CLOSE.replace("n == 1", "n == 7")));
+        site.start(rule_config(&CLOSE.replace("n == 1", "n == 7")));
         site.add(0..2);
         let edit = Edit::set("rules".parse().unwrap(), [ITEM, TELL].concat());
         site.cluster
             .write(site.node, "a/p/r", vec![edit.into()], 5_000);
         site.cluster.run_for(crash_ms);
-        site.start(Ruling::default());
+        site.start(RuleConfig::default());
         assert_eq!(site.calls(), 0, "{crash_ms}");
     }
 }
@@ -207,7 +207,7 @@ fn restored_commands_keep_the_order_of_their_topic() {
         store.know_functions(&[("tell".to_owned(), options)].into());
     };
     let mut site = Site::new();
-    site.start(ruling(TELL));
+    site.start(rule_config(TELL));
     restart(&mut site, FunctionOptions::new().fetched(0));
     site.cluster.run_for(1_000);
     site.add(0..40);
@@ -225,9 +225,9 @@ fn restored_commands_keep_the_order_of_their_topic() {
 
 #[test]
 fn a_node_holds_the_matches_that_began_while_another_one_reacted() {
-    let at = |node: &str| Ruling {
+    let at = |node: &str| RuleConfig {
         reacts: node.parse().ok(),
-        ..ruling(TELL)
+        ..rule_config(TELL)
     };
     let mut site = Site::new();
     site.start(at("a/p"));

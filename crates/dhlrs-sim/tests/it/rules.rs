@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Edit, Snapshot, Value};
 use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex};
-use dhlrs_store::Ruling;
+use dhlrs_store::RuleConfig;
 
 /// The rules, with the amount from which an order is large.
 fn rules(large: i64) -> String {
@@ -160,11 +160,11 @@ fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
         let mut cluster = Cluster::new(seed);
         let node = cluster.add_node("a/p");
         cluster.add_store(node, "shop", |config| config.logged = true);
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(rules(50)),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        cluster.add_rules(node, "desk", ruling, |config| config.logged = true);
+        cluster.add_rules(node, "desk", rule_config, |config| config.logged = true);
         cluster.run_for(100);
         let mut appeared = Appeared::default();
         for _ in 0..80 {
@@ -218,11 +218,11 @@ fact Gate(opening: int) at "field/gates.{gate}"
 rule "open" per g, g.opening when g: Gate(opening > 0) then call ring(opening: g.opening)
 "#;
 
-fn gates(text: &str) -> Ruling {
-    Ruling {
+fn gates(text: &str) -> RuleConfig {
+    RuleConfig {
         text: Some(text.to_owned()),
         reacts: "a/p".parse().ok(),
-        ..Ruling::default()
+        ..RuleConfig::default()
     }
 }
 

@@ -10,8 +10,8 @@ use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply};
 use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
+use crate::durable::commit_group::CommitGroups;
 use crate::durable::image::ImageBytes;
-use crate::durable::ticket::Tickets;
 use crate::request::RequestId;
 
 /// A replica's checkpoint is worth its cost when 1/N of the history is new.
@@ -175,7 +175,7 @@ impl Checkpointing {
     }
 
     /// Ends the attempt to write a checkpoint, and answers the requests that waited for it.
-    pub fn finish(&mut self, is_written: bool, tickets: &mut Tickets) {
+    pub fn finish(&mut self, is_written: bool, commit_groups: &mut CommitGroups) {
         self.has_failed = !is_written;
         let attempt = self.under_way.take();
         let answer = if is_written {
@@ -192,7 +192,7 @@ impl Checkpointing {
             Err(Refusal::new(RefusalKind::Unavailable, message))
         };
         for id in std::mem::take(&mut self.asked) {
-            tickets.answer(id, answer.clone());
+            commit_groups.answer(id, answer.clone());
         }
     }
 

@@ -115,7 +115,7 @@ pub enum KindImage {
     Owned,
     #[cfg(feature = "replicated")]
     Replicated(Box<ReplicaImage>),
-    Ruled(RuleOptions, Option<Progress>),
+    RuleStore(RuleOptions, Option<Progress>),
     Mirror(MirrorOptions, Option<Mirrored>),
 }
 
@@ -206,7 +206,7 @@ impl Image {
                 replica = Box::new(image.parts());
                 [None, None]
             }
-            KindImage::Ruled(options, progress) => [
+            KindImage::RuleStore(options, progress) => [
                 Some(Part::Rules(options.clone())),
                 progress.clone().map(Part::RulesRead),
             ],

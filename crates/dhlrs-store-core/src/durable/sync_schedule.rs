@@ -21,7 +21,7 @@ pub enum Durability {
 #[derive(Debug)]
 pub struct Unsynced {
     /// The sequence number of the last synced commit group. The unsynced groups follow it.
-    pub after_ticket: u64,
+    pub after_group: u64,
     /// The published revision before the unsynced groups.
     pub after_revision: u64,
     /// The published tree before the unsynced groups.

@@ -42,12 +42,12 @@ pub fn written_path(edit: &Edit) -> Path<'_> {
 }
 
 /// Computes the paths of rows, one after the other.
-pub struct Way {
+pub struct RowPaths {
     /// A stack of paths: the node that contains the rows, then the last row's ancestors, then the last row.
     paths: Vec<Path<'static>>,
 }
 
-impl Way {
+impl RowPaths {
     pub fn new(top: &Path<'_>) -> Self {
         Self {
             paths: vec![top.borrowed().into_owned()],

@@ -109,7 +109,7 @@ pub fn order(
 /// Refuses requests for feeds, history and the like: an owned store has no events.
 pub fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: &mut Outputs) {
     let refusal = match request {
-        KindRequest::MarkCheckpoint { mark, .. } => {
+        KindRequest::CompactionCheckpoint { mark, .. } => {
             let result = Err(no_checkpoint(*mark));
             return out.push(Output::Answer { id, result });
         }
@@ -125,7 +125,7 @@ pub fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: &mut Ou
         | KindRequest::SignedAttributions(_) => not_replicated("history of events"),
     };
     if state.takes_more(id, out) {
-        state.tickets.answer(id, Err(refusal));
+        state.commit_groups.answer(id, Err(refusal));
     }
 }
 

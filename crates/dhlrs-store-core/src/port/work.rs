@@ -9,7 +9,7 @@ use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::request::RequestId;
 
 #[cfg(feature = "replicated")]
-use crate::durable::mark_checkpoint::NextMark;
+use crate::durable::compaction_checkpoint::NextCompaction;
 #[cfg(feature = "replicated")]
 use crate::port::long_read::{Computed, LongRead};
 
@@ -22,10 +22,10 @@ pub struct Work(pub Task);
 pub enum Task {
     /// Compute the checkpoint of the compaction point.
     #[cfg(feature = "replicated")]
-    Try(Box<NextMark>),
+    Try(Box<NextCompaction>),
     /// Free the history that only the trial of the compaction point still holds.
     #[cfg(feature = "replicated")]
-    Free(Box<NextMark>),
+    Free(Box<NextCompaction>),
     Search(Box<Job>),
     Spool(Box<SpoolJob>),
     #[cfg(feature = "replicated")]
@@ -40,7 +40,7 @@ pub struct Worked(pub Done);
 #[derive(Debug)]
 pub enum Done {
     #[cfg(feature = "replicated")]
-    Tried(Box<NextMark>),
+    Tried(Box<NextCompaction>),
     Searched(Box<Finished>),
     Spooled(Box<SpoolResult>),
     #[cfg(feature = "replicated")]

@@ -7,7 +7,7 @@ use dhlrs_path::Path;
 use dhlrs_trigger::{Inside, Lost, Triggers};
 
 use crate::config::derived::{DefinitionError, Derived};
-use crate::durable::ticket::{Batch, Trees};
+use crate::durable::commit_group::{Batch, Trees};
 use crate::serving::derivations::Derivations;
 use crate::state::State;
 use crate::state::head::Head;
@@ -57,7 +57,7 @@ impl Deriving<'_> {
 
     fn notify(&mut self, list: Vec<Change>) {
         if let Some(batch) = overlay_batch(&self.state.head, self.triggers, list) {
-            self.state.tickets.tell(batch);
+            self.state.commit_groups.notify(batch);
         }
     }
 }

@@ -6,7 +6,7 @@ use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Position, Snapshot, WalkPo
 use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision, WritePurpose};
 
-use crate::durable::ticket::Trees;
+use crate::durable::commit_group::Trees;
 use crate::edits::placement::{Side, sibling};
 use crate::edits::regions::{Region, regions_of};
 use crate::port::provenance::Upstream;

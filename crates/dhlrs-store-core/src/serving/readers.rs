@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dhlrs_path::StoreName;
 use dhlrs_trigger::change_bytes;
 
-use crate::durable::ticket::Batch;
+use crate::durable::commit_group::Batch;
 use crate::port::Revised;
 use crate::serving::whole_states::WholeStates;
 

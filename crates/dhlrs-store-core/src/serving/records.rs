@@ -9,7 +9,7 @@ use dhlrs_bag::formats::{file_to_json, text_to_json, value_to_json};
 use dhlrs_bag::{BagNode, ChangeKind, NodeId, Snapshot, Value, marks};
 use dhlrs_path::{Path, Pattern, PatternStep, Step};
 
-use crate::edits::messages::Way;
+use crate::edits::messages::RowPaths;
 use crate::edits::placement::stored_children;
 use crate::edits::regions::regions;
 use crate::port::Revised;
@@ -151,11 +151,11 @@ impl Recorded {
         let top = self.pattern.literal_prefix();
         let node = tree.stored_node(&top);
         let own = node.as_ref().map(|_| top.clone().into_owned());
-        let mut way = Way::new(&top);
+        let mut row_paths = RowPaths::new(&top);
         let rows = node.into_iter().flat_map(|node| node.rows());
         let below = rows.filter_map(move |row| {
             // Only paths that match are cloned.
-            let path = way.to(&row)?;
+            let path = row_paths.to(&row)?;
             self.pattern.matches_path(path).then(|| path.clone())
         });
         let own = own.filter(|path| self.pattern.matches_path(path));
@@ -188,9 +188,9 @@ impl Recorded {
             let Some(node) = tree.stored_node(path) else {
                 continue;
             };
-            let mut way = Way::new(path);
+            let mut row_paths = RowPaths::new(path);
             for row in node.rows() {
-                if let Some(path) = way.to(&row) {
+                if let Some(path) = row_paths.to(&row) {
                     self.add(path, found);
                 }
             }

@@ -97,17 +97,17 @@ impl Attributions {
         self.newest = Some((origin, last.dot, span));
     }
 
-    /// Returns the writer to log before a write in the commit group `ticket`. `None`: the previous write of that group has
+    /// Returns the writer to log before a write in the commit group `commit_group`. `None`: the previous write of that group has
     /// the same writer.
     pub(crate) fn next_writer(
         &mut self,
-        ticket: u64,
+        commit_group: u64,
         wall_ms: u64,
         makes_revision: bool,
     ) -> Option<Writer> {
         // The history lists only revisions, so the renewal of a TTL needs no principal.
         let principal = self.principal.take_if(|_| makes_revision);
-        let next = (ticket, wall_ms, principal);
+        let next = (commit_group, wall_ms, principal);
         if self.logged.as_ref() == Some(&next) {
             return None;
         }

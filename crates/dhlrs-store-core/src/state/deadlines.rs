@@ -122,26 +122,30 @@ impl Deadlines {
         }
     }
 
-    /// Applies a record from commit group `ticket`. `ticket` is 0 if the record is already durable.
-    pub fn apply(&mut self, tree: &Tree, record: Vec<DeadlineChange>, ticket: u64) {
+    /// Applies a record from commit group `commit_group`. `commit_group` is 0 if the record is already durable.
+    pub fn apply(&mut self, tree: &Tree, record: Vec<DeadlineChange>, commit_group: u64) {
         let (corrected_at_ms, changes) = split_header(&record);
         for &(id, deadline) in changes {
             match corrected_at_ms.zip(deadline) {
                 Some((wall_ms, deadline)) if self.counting == Counting::TimeToLive => {
                     let due_ms = self.now.plus_ms(deadline.left_ms(wall_ms)).monotonic_ms;
                     let known_ms = self.get(id).map_or(0, |(known_ms, _)| known_ms);
-                    self.put(id, Some((due_ms.max(known_ms), deadline)), ticket);
+                    self.put(id, Some((due_ms.max(known_ms), deadline)), commit_group);
                 }
-                _ => self.set(id, deadline, ticket),
+                _ => self.set(id, deadline, commit_group),
             }
             for stale in self.schedule.stale(tree) {
-                self.set(stale, None, ticket);
+                self.set(stale, None, commit_group);
             }
         }
     }
 
-    pub fn set(&mut self, id: NodeId, deadline: Option<Deadline>, ticket: u64) {
-        self.put(id, deadline.map(|deadline| self.entry_of(deadline)), ticket);
+    pub fn set(&mut self, id: NodeId, deadline: Option<Deadline>, commit_group: u64) {
+        self.put(
+            id,
+            deadline.map(|deadline| self.entry_of(deadline)),
+            commit_group,
+        );
     }
 
     /// Sets a deadline that the log lacks. The check of the stored expiry times logs it.
@@ -179,11 +183,11 @@ impl Deadlines {
         (self.now.plus_ms(left_ms).monotonic_ms, deadline)
     }
 
-    fn put(&mut self, id: NodeId, entry: Option<Entry>, ticket: u64) {
+    fn put(&mut self, id: NodeId, entry: Option<Entry>, commit_group: u64) {
         let former = self.schedule.set(id, entry);
         self.was_used = true;
-        if ticket > 0 {
-            self.replaced.push_back((ticket, id, former));
+        if commit_group > 0 {
+            self.replaced.push_back((commit_group, id, former));
         }
     }
 
@@ -226,12 +230,12 @@ impl Deadlines {
         Some(header.into_iter().chain(corrections).collect())
     }
 
-    /// Removes and returns up to `count` due entries, whose bag nodes will be removed in commit group `ticket`. A held
+    /// Removes and returns up to `count` due entries, whose bag nodes will be removed in commit group `commit_group`. A held
     /// entry gets the grace period if `has_grace`.
     pub fn take_due(
         &mut self,
         count: usize,
-        ticket: u64,
+        commit_group: u64,
         has_grace: impl Fn(NodeId) -> bool,
     ) -> Vec<(NodeId, Deadline)> {
         let (now_ms, since_ms) = (self.now.monotonic_ms, self.judges_since.monotonic_ms);
@@ -246,7 +250,7 @@ impl Deadlines {
                 self.schedule.set(id, Some((since_ms + GRACE_MS, deadline)));
                 return None;
             }
-            self.set(id, None, ticket);
+            self.set(id, None, commit_group);
             Some((id, deadline))
         });
         due.collect()
@@ -264,10 +268,10 @@ impl Deadlines {
         Some(self.unchecked.map_or(first_ms, |_| self.now.monotonic_ms))
     }
 
-    pub fn note_released(&mut self, ticket: u64) {
+    pub fn note_released(&mut self, commit_group: u64) {
         while self
             .replaced
-            .pop_front_if(|(judged, ..)| *judged <= ticket)
+            .pop_front_if(|(validated, ..)| *validated <= commit_group)
             .is_some()
         {}
     }

@@ -265,12 +265,12 @@ impl Head {
     }
 
     /// Records the effects of a write other than its tree changes. The write's answer is released with commit group
-    /// `ticket`, which is 0 if the write is already durable.
+    /// `commit_group`, which is 0 if the write is already durable.
     pub fn note_write(
         &mut self,
         materialised: Vec<NodeId>,
         answer: Option<SessionAnswer>,
-        ticket: u64,
+        commit_group: u64,
     ) {
         self.materialised.extend(materialised);
         if let Some(SessionAnswer {
@@ -279,7 +279,8 @@ impl Head {
             answer,
         }) = answer
         {
-            self.sessions.answered(&session, counter, answer, ticket);
+            self.sessions
+                .answered(&session, counter, answer, commit_group);
         }
     }
 

@@ -53,7 +53,7 @@ impl Keys {
                 .is_some_and(|(_, oldest_ms)| oldest_ms.abs_diff(wall_ms) < KEY_MS_MIN)
     }
 
-    pub fn insert(&mut self, key: StoredKey, ticket: u64) {
+    pub fn insert(&mut self, key: StoredKey, commit_group: u64) {
         if let Some(rank) = self.superseded_by(key.series) {
             self.forget(rank);
         }
@@ -66,32 +66,32 @@ impl Keys {
                 self.forget(rank);
             }
         }
-        self.restore(key, ticket);
+        self.restore(key, commit_group);
     }
 
     /// Adds a key without evicting other keys.
-    pub fn restore(&mut self, key: StoredKey, ticket: u64) {
+    pub fn restore(&mut self, key: StoredKey, commit_group: u64) {
         let rank = self.by_age.last_key_value().map_or(0, |(last, _)| last + 1);
         self.by_key.insert(u128::from_le_bytes(key.write.key), rank);
         self.by_series
             .extend(key.series.map(|series| (ordered(series), rank)));
-        self.by_age.insert(rank, (ticket, Arc::new(key)));
+        self.by_age.insert(rank, (commit_group, Arc::new(key)));
     }
 
     /// Forgets the keys of this commit group and of later groups.
-    pub fn take_back(&mut self, ticket: u64) {
-        while let Some((&rank, (judged, _))) = self.by_age.last_key_value()
-            && *judged >= ticket
+    pub fn take_back(&mut self, commit_group: u64) {
+        while let Some((&rank, (validated, _))) = self.by_age.last_key_value()
+            && *validated >= commit_group
         {
             self.forget(rank);
         }
     }
 
-    /// Returns the keys of the commit groups before `ticket`, for a checkpoint.
-    pub fn before(&self, ticket: u64) -> Vec<Arc<StoredKey>> {
+    /// Returns the keys of the commit groups before `commit_group`, for a checkpoint.
+    pub fn before(&self, commit_group: u64) -> Vec<Arc<StoredKey>> {
         self.by_age
             .values()
-            .filter(|(judged, _)| *judged < ticket)
+            .filter(|(validated, _)| *validated < commit_group)
             .map(|(_, key)| Arc::clone(key))
             .collect()
     }
@@ -182,7 +182,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_key_stays_for_an_hour_unless_its_ticket_is_taken_back() {
+    fn a_key_stays_for_an_hour_unless_its_commit_group_is_taken_back() {
         let mut keys = Keys::default();
         for (number, wall_ms) in [(1, 0), (2, 1), (3, 3_600_001)] {
             keys.insert(write(number, wall_ms), number as u64);

@@ -34,7 +34,7 @@ pub enum Verdict {
     /// The request has the next expected counter, and must be validated.
     Next,
     /// The request was applied before. This is its answer, and the commit group that the answer is released with.
-    Kept { answer: Vec<u8>, ticket: u64 },
+    Kept { answer: Vec<u8>, commit_group: u64 },
     /// The request was applied before, and its answer is no longer kept.
     Forgotten,
     /// An earlier counter is missing, or the counter is 0.
@@ -62,7 +62,7 @@ impl Sessions {
     }
 
     /// Checks `counter` in a session of `source`. `O(log n)`.
-    pub fn judge(&self, session: &SessionId, source: &NodeName, counter: u64) -> Verdict {
+    pub fn validate(&self, session: &SessionId, source: &NodeName, counter: u64) -> Verdict {
         let Some(session) = self.of(session, source) else {
             return Verdict::Unknown;
         };
@@ -75,9 +75,9 @@ impl Sessions {
         }
         let back = usize::try_from(session.last_counter - counter).unwrap_or(usize::MAX);
         match session.answers.iter().nth_back(back) {
-            Some((ticket, answer)) if !answer.is_empty() => Verdict::Kept {
+            Some((commit_group, answer)) if !answer.is_empty() => Verdict::Kept {
                 answer: answer.clone(),
-                ticket: *ticket,
+                commit_group: *commit_group,
             },
             _ => Verdict::Forgotten,
         }
@@ -161,8 +161,8 @@ impl Sessions {
         }
     }
 
-    /// Records the answer to `counter`, which was validated in `ticket`.
-    pub fn answered(&mut self, id: &SessionId, counter: u64, answer: Vec<u8>, ticket: u64) {
+    /// Records the answer to `counter`, which was validated in `commit_group`.
+    pub fn answered(&mut self, id: &SessionId, counter: u64, answer: Vec<u8>, commit_group: u64) {
         let used = self.next_use();
         let Some(session) = self.by_id.get_mut(id) else {
             return;
@@ -175,7 +175,7 @@ impl Sessions {
         session.used = used;
         session.last_counter = counter;
         self.answer_bytes += answer.len();
-        session.answers.push_back((ticket, answer));
+        session.answers.push_back((commit_group, answer));
         let answers = &mut session.answers;
         if let Some((_, old)) = answers.iter_mut().nth_back(SESSION_ANSWERS_MAX) {
             self.answer_bytes -= old.len();
@@ -242,8 +242,8 @@ impl Sessions {
     pub(crate) fn images(&self) -> impl Iterator<Item = SessionImage> + '_ {
         self.by_use.values().filter_map(|id| {
             let mut session = self.by_id.get(id)?.clone();
-            for (ticket, _) in &mut session.answers {
-                *ticket = 0;
+            for (commit_group, _) in &mut session.answers {
+                *commit_group = 0;
             }
             Some(SessionImage { id: *id, session })
         })
@@ -281,8 +281,8 @@ mod tests {
     }
 
     impl Sessions {
-        fn judged(&self, session: &SessionId, counter: u64) -> Verdict {
-            self.judge(session, &"m/1".parse().unwrap(), counter)
+        fn validated(&self, session: &SessionId, counter: u64) -> Verdict {
+            self.validate(session, &"m/1".parse().unwrap(), counter)
         }
     }
 
@@ -291,23 +291,23 @@ mod tests {
     #[test]
     fn counts_in_order_and_keeps_the_answers() {
         let mut sessions = Sessions::default();
-        assert_eq!(sessions.judged(&id(1), 1), Verdict::Unknown);
+        assert_eq!(sessions.validated(&id(1), 1), Verdict::Unknown);
         sessions.open(id(1), opener(1));
-        assert_eq!(sessions.judged(&id(1), 1), Verdict::Next);
+        assert_eq!(sessions.validated(&id(1), 1), Verdict::Next);
         assert_eq!(
-            sessions.judged(&id(1), 2),
+            sessions.validated(&id(1), 2),
             Verdict::OutOfOrder { expected: 1 }
         );
         sessions.answered(&id(1), 1, vec![9], 4);
         assert_eq!(
-            sessions.judged(&id(1), 1),
+            sessions.validated(&id(1), 1),
             Verdict::Kept {
                 answer: vec![9],
-                ticket: 4
+                commit_group: 4
             }
         );
         assert_eq!(
-            sessions.judged(&id(1), 0),
+            sessions.validated(&id(1), 0),
             Verdict::OutOfOrder { expected: 2 }
         );
     }
@@ -320,12 +320,12 @@ mod tests {
         for counter in 1..=last {
             sessions.answered(&id(1), counter, vec![1], counter);
         }
-        assert_eq!(sessions.judged(&id(1), 1), Verdict::Forgotten);
+        assert_eq!(sessions.validated(&id(1), 1), Verdict::Forgotten);
         assert_eq!(
-            sessions.judged(&id(1), 2),
+            sessions.validated(&id(1), 2),
             Verdict::Kept {
                 answer: vec![1],
-                ticket: 2
+                commit_group: 2
             }
         );
     }
@@ -338,8 +338,8 @@ mod tests {
         }
         sessions.answered(&id(1), 1, vec![], 1);
         sessions.open(id(MAX + 1), opener(1));
-        assert_eq!(sessions.judged(&id(2), 1), Verdict::Unknown);
-        assert_eq!(sessions.judged(&id(1), 2), Verdict::Next);
+        assert_eq!(sessions.validated(&id(2), 1), Verdict::Unknown);
+        assert_eq!(sessions.validated(&id(1), 2), Verdict::Next);
         assert_eq!(sessions.len(), SOURCE_SESSIONS_MAX);
     }
 
@@ -355,16 +355,16 @@ mod tests {
             restored.restore(image);
         }
         assert_eq!(
-            restored.judged(&id(1), 1),
+            restored.validated(&id(1), 1),
             Verdict::Kept {
                 answer: vec![3],
-                ticket: 0
+                commit_group: 0
             }
         );
         for sessions in [&mut sessions, &mut restored] {
             sessions.open(id(MAX + 1), opener(1));
-            assert_eq!(sessions.judged(&id(2), 1), Verdict::Unknown);
-            assert_eq!(sessions.judged(&id(1), 2), Verdict::Next);
+            assert_eq!(sessions.validated(&id(2), 1), Verdict::Unknown);
+            assert_eq!(sessions.validated(&id(1), 2), Verdict::Next);
         }
     }
 }

@@ -46,7 +46,7 @@ pub struct Wrote {
 
 /// A validated write request. Its changes are in the newest tree (head), but are not logged or published yet.
 #[derive(Debug)]
-pub struct Judged {
+pub struct Validated {
     pub result: Answer,
     /// Either the record of a change or, if nothing changed, the records of the materialised nodes and the answer.
     pub records: [Option<Record>; 2],
@@ -62,7 +62,7 @@ pub struct Judged {
     pub resets: Vec<Path<'static>>,
 }
 
-impl Judged {
+impl Validated {
     /// Returns the result for an intent that was refused. If it has a `session`, the session keeps the refusal.
     pub fn refused(refusal: Refusal, session: Option<MsgId>) -> Self {
         // The intent was not validated, and the caller will send it again with the same counter.

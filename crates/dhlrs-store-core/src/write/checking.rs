@@ -17,7 +17,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, WriteOrigin, WritePurpose};
 
 use crate::config::check::{Check, replaces_below, stored_paths};
-use crate::edits::messages::{Way, written_path};
+use crate::edits::messages::{RowPaths, written_path};
 use crate::edits::placement::is_placement;
 use crate::state::State;
 use crate::state::checks::{CheckedWriter, Checks};
@@ -196,11 +196,11 @@ impl Failures {
         let Edit::Merge { path, branch } = &guarded.edit else {
             return None;
         };
-        let mut way = Way::new(path);
+        let mut row_paths = RowPaths::new(path);
         let rows = branch
             .rows()
             .iter()
-            .filter(|row| way.to(row).is_none_or(|path| !self.contains(path)));
+            .filter(|row| row_paths.to(row).is_none_or(|path| !self.contains(path)));
         let rest = Branch::from_rows(rows.cloned()).ok()?;
         let skipped = (branch.len() - rest.len()) as u64;
         let edit = (!rest.is_empty()).then(|| GuardedEdit {

@@ -1,7 +1,7 @@
 //! Commit: advances head by one record, and turns its changes into notifications.
 //!
 //! A record from elsewhere, such as the log, goes through [`Committer::commit`]. A locally validated record goes
-//! through [`log_judged`] and [`Committer::notify`]: its changes are already in the tree, because each edit is
+//! through [`log_validated`] and [`Committer::notify`]: its changes are already in the tree, because each edit is
 //! validated against the result of the previous edit. Both paths produce the same head and the same [`Batch`].
 
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use dhlrs_trigger::{Lost, Triggers};
 use dhlrs_wire::WritePurpose;
 
 use crate::config::Config;
+use crate::durable::commit_group::{Batch, Trees};
 use crate::durable::record::Record;
-use crate::durable::ticket::{Batch, Trees};
 use crate::error::StoreError;
 use crate::serving::derivations::Derivations;
 use crate::state::State;
@@ -82,7 +82,7 @@ impl Committer<'_> {
     ) {
         if !changes.list.is_empty() {
             let batch = self.batch(&mut state.head, changes, lost, before);
-            state.tickets.tell(batch);
+            state.commit_groups.notify(batch);
         }
     }
 
@@ -117,7 +117,7 @@ impl Committer<'_> {
 
 /// Logs the record of a locally validated intent, and applies the whole record except its tree changes, which are
 /// already in head.
-pub fn log_judged(state: &mut State, record: Record) {
+pub fn log_validated(state: &mut State, record: Record) {
     state.log(&record);
     let head = &mut state.head;
     head.revision = record.changes_to().unwrap_or(head.revision);
@@ -132,12 +132,14 @@ pub fn log_judged(state: &mut State, record: Record) {
         Record::Deadlines(record) => {
             return head
                 .deadlines
-                .apply(&head.bag, record, state.tickets.number());
+                .apply(&head.bag, record, state.commit_groups.number());
         }
-        Record::Keyed(write) => return head.keys.insert(write.into(), state.tickets.number()),
-        Record::KeyedInSeries(key) => return head.keys.insert(key, state.tickets.number()),
+        Record::Keyed(write) => {
+            return head.keys.insert(write.into(), state.commit_groups.number());
+        }
+        Record::KeyedInSeries(key) => return head.keys.insert(key, state.commit_groups.number()),
         Record::Answer(answer) => (Vec::new(), Some(answer)),
         _ => return,
     };
-    head.note_write(materialised, answer, state.tickets.number());
+    head.note_write(materialised, answer, state.commit_groups.number());
 }

@@ -142,7 +142,11 @@ impl Guards<'_> {
     /// kept.
     fn revisions_after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
         let published = self.watches.after(revision)?;
-        let unpublished = self.state.tickets.untold().map(|batch| &*batch.changes);
+        let unpublished = self
+            .state
+            .commit_groups
+            .unnotified()
+            .map(|batch| &*batch.changes);
         Some(published.chain(unpublished.filter(move |changes| changes.meta.revision > revision)))
     }
 }

@@ -15,9 +15,9 @@ pub const CONSUMED_PREFIX: &str = "consumed:";
 #[derive(Debug)]
 pub enum Admission {
     /// The edits are to be validated. If there is a session, it keeps the answer.
-    Judge { session: Option<MsgId> },
-    /// The intent was validated before. This is its answer, which is released with commit group `ticket`.
-    Answered { ticket: u64, result: Answer },
+    Validate { session: Option<MsgId> },
+    /// The intent was validated before. This is its answer, which is released with commit group `commit_group`.
+    Answered { commit_group: u64, result: Answer },
     /// The intent is refused without being validated, and consumes no session counter.
     Refused(Refusal),
 }
@@ -27,7 +27,7 @@ pub fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
     // A call within the process cannot arrive twice, so it needs no session.
     if caller.neighbour.is_none() {
         return match check_envelope(intent) {
-            Ok(()) => Admission::Judge { session: None },
+            Ok(()) => Admission::Validate { session: None },
             Err(refusal) => Admission::Refused(refusal),
         };
     }
@@ -37,12 +37,15 @@ pub fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
     if head.sessions.interrupted.contains(&session) && intent.origin() != WriteOrigin::Forward {
         return Admission::Refused(unknown_session());
     }
-    match head.sessions.judge(&session, &caller.source, counter) {
-        Verdict::Next => Admission::Judge {
+    match head.sessions.validate(&session, &caller.source, counter) {
+        Verdict::Next => Admission::Validate {
             session: Some(intent.msg_id),
         },
-        Verdict::Kept { answer, ticket } => Admission::Answered {
-            ticket,
+        Verdict::Kept {
+            answer,
+            commit_group,
+        } => Admission::Answered {
+            commit_group,
             result: answer::decode(&answer).unwrap_or_else(|error| {
                 let message = format!(
                     "cannot decode the stored answer to write {counter} of the session: {error}"
@@ -51,7 +54,7 @@ pub fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
             }),
         },
         Verdict::Forgotten => Admission::Answered {
-            ticket: 0,
+            commit_group: 0,
             result: Err(already_applied(head)),
         },
         Verdict::OutOfOrder { expected } => Admission::Refused(Refusal::new(

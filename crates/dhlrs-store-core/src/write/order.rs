@@ -124,7 +124,7 @@ impl<'a> Part<'a> {
 
 impl Ordered {
     /// Returns the ops of one edit, and whether they may be applied in separate parts.
-    fn judge(
+    fn validate(
         &mut self,
         bag: &Bag,
         bound: Bound<'_>,
@@ -312,7 +312,7 @@ pub fn order(
         let skipped = ordered.skipped;
         let taken = part.edit(ground).and_then(|edit| {
             let bound = Bound { bindings, own };
-            let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
+            let (ops, may_part) = ordered.validate(ground.bag(), bound, &edit, atomic)?;
             ordered.make_room(&mut room, ground, bound, &edit.edit, &ops)?;
             let mut stands = Stands {
                 adds: None,

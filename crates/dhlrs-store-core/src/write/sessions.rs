@@ -18,7 +18,9 @@ pub fn open_session(state: &mut State, id: RequestId, caller: &Caller, out: &mut
     let opener = Opener::new(&caller.source, neighbour);
     let record = Record::SessionOpened { session, opener };
     state.log_and_replay(record);
-    state.tickets.answer(id, Ok(Reply::Session { session }));
+    state
+        .commit_groups
+        .answer(id, Ok(Reply::Session { session }));
 }
 
 pub fn close_session(
@@ -32,7 +34,7 @@ pub fn close_session(
         return;
     }
     if !state.head.sessions.knows(&session, &caller.source) {
-        state.tickets.answer(id, Err(unknown_session()));
+        state.commit_groups.answer(id, Err(unknown_session()));
         return;
     }
     state.head.sessions.close(&session);

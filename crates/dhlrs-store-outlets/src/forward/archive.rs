@@ -10,7 +10,7 @@ use dhlrs_path::{Path, Pattern};
 use dhlrs_store_core::config::Forward;
 use dhlrs_store_core::config::outlets::ForwardMode;
 use dhlrs_store_core::edits::cause::{self, named};
-use dhlrs_store_core::edits::messages::{Way, written_path};
+use dhlrs_store_core::edits::messages::{RowPaths, written_path};
 use dhlrs_store_core::edits::placement::is_placement;
 use dhlrs_wire::{ArchivedRecords, Extra, Intent, MESSAGE_BYTES_MAX, Request};
 
@@ -236,10 +236,15 @@ pub(crate) fn begins_record(edit: &Edit, record: &Path<'_>) -> bool {
 
 /// Returns the digest of a record that has this path at the target. The order of its children does not count.
 pub(crate) fn digest_of_node(record: BagNode<'_>, path: &Path<'_>) -> u64 {
-    let mut way = Way::new(path);
+    let mut row_paths = RowPaths::new(path);
     let rows = record.rows();
-    let below =
-        rows.filter_map(|row| Some(hash(way.to(&row)?, row.value.as_ref(), &row.attributes)));
+    let below = rows.filter_map(|row| {
+        Some(hash(
+            row_paths.to(&row)?,
+            row.value.as_ref(),
+            &row.attributes,
+        ))
+    });
     below.fold(
         hash(path, record.stored_value(), record.attributes()),
         u64::wrapping_add,

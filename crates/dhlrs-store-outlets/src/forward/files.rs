@@ -12,14 +12,14 @@ use dhlrs_blob::{BlobHash, BlobId};
 use dhlrs_document::blob_of;
 use dhlrs_path::Path;
 use dhlrs_store_core::durable::chunk::ForwardPayload;
-use dhlrs_store_core::edits::messages::Way;
+use dhlrs_store_core::edits::messages::RowPaths;
 use dhlrs_store_core::port::Output;
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_wire::{Answer, BlobReply, BlobRequest, Extra, Refusal, RefusalKind, Reply, Request};
 
 use crate::forward::report::is_repairing;
 use crate::forward::sender::{Sending, TIMEOUT_MS, is_passing};
-use crate::forward::{Errand, Forwards};
+use crate::forward::{Forwards, OutgoingRequest};
 
 /// The maximum number of files that a forward sends at a time, each with one piece in flight.
 const FORWARD_FILES_MAX: usize = 4;
@@ -32,11 +32,11 @@ const PIECE_TIMEOUT_MS: u64 = 120_000;
 #[derive(Debug, Default)]
 pub(super) struct Files {
     /// The writes that wait, in their order.
-    writes: VecDeque<(ErrandId, Request)>,
+    writes: VecDeque<(OutgoingId, Request)>,
     /// The files of `writes` that have not begun, in their order.
     waiting: VecDeque<Transfer>,
     /// The files in flight, by their current request.
-    active: BTreeMap<ErrandId, Transfer>,
+    active: BTreeMap<OutgoingId, Transfer>,
     /// The number of failed attempts since the last delivered piece.
     failures: u32,
     /// Whether a file was skipped during the pending repair or first copy, which therefore must not close the gap.
@@ -46,7 +46,7 @@ pub(super) struct Files {
 #[derive(Debug)]
 struct Transfer {
     /// The write that waits for the file.
-    write: ErrandId,
+    write: OutgoingId,
     /// The path at the target.
     path: Path<'static>,
     id: BlobId,
@@ -60,18 +60,18 @@ struct Transfer {
 
 impl Sending<'_> {
     /// Sends a request to the target. A write waits for its files, and for earlier writes.
-    pub(super) fn send_after_files(&mut self, errand: ErrandId, request: Request) {
+    pub(super) fn send_after_files(&mut self, outgoing: OutgoingId, request: Request) {
         let intents = match &request {
             Request::Write(intent) => std::slice::from_ref(&**intent),
             Request::Writes(intents) => intents.as_slice(),
-            _ => return self.send_to_target(errand, request),
+            _ => return self.send_to_target(outgoing, request),
         };
         let files = &mut self.running.files;
         for guarded in intents.iter().flat_map(|intent| &intent.edits) {
             visit_files(&guarded.edit, |path, id| {
                 let path = path.clone();
                 files.waiting.push_back(Transfer {
-                    write: errand,
+                    write: outgoing,
                     path,
                     id,
                     pieces: 0,
@@ -80,14 +80,14 @@ impl Sending<'_> {
                 });
             });
         }
-        files.writes.push_back((errand, request));
+        files.writes.push_back((outgoing, request));
         self.pump_files();
     }
 
-    fn send_to_target(&mut self, errand: ErrandId, request: Request) {
+    fn send_to_target(&mut self, outgoing: OutgoingId, request: Request) {
         let target = self.running.forward.to.store().clone();
-        self.out.push(Output::Errand {
-            errand,
+        self.out.push(Output::OutgoingRequest {
+            outgoing,
             target,
             request,
             timeout_ms: TIMEOUT_MS << self.running.mending.timeouts,
@@ -113,12 +113,12 @@ impl Sending<'_> {
                 ..
             } = &mut self.running.files;
             let mut unfinished = active.values().chain(waiting.front());
-            let Some((errand, request)) =
+            let Some((outgoing, request)) =
                 writes.pop_front_if(|(write, _)| unfinished.all(|file| file.write != *write))
             else {
                 return;
             };
-            self.send_to_target(errand, request);
+            self.send_to_target(outgoing, request);
         }
     }
 
@@ -134,20 +134,21 @@ impl Sending<'_> {
         } else {
             (self.state.address.clone(), Request::Blob(request))
         };
-        let errand = self.state.next_errand();
-        self.errands.insert(errand, (self.place, Errand::File));
-        self.running.files.active.insert(errand, transfer);
-        self.out.push(Output::Errand {
-            errand,
+        let outgoing = self.state.next_outgoing_id();
+        self.outgoing_requests
+            .insert(outgoing, (self.place, OutgoingRequest::File));
+        self.running.files.active.insert(outgoing, transfer);
+        self.out.push(Output::OutgoingRequest {
+            outgoing,
             target,
             request,
             timeout_ms: PIECE_TIMEOUT_MS,
         });
     }
 
-    pub(super) fn file_answered(&mut self, errand: ErrandId, result: Answer) {
+    pub(super) fn file_answered(&mut self, outgoing: OutgoingId, result: Answer) {
         let files = &mut self.running.files;
-        let Some(mut transfer) = files.active.remove(&errand) else {
+        let Some(mut transfer) = files.active.remove(&outgoing) else {
             return;
         };
         let id = transfer.id;
@@ -197,8 +198,8 @@ impl Sending<'_> {
         let counts = !transfer.is_upload || refusal.kind() == RefusalKind::Unavailable;
         if is_passing(refusal.kind()) && !(counts && running.files.failures >= FILE_ATTEMPTS_MAX) {
             running.files.failures += u32::from(counts);
-            for (errand, purpose) in self.withdraw_writes() {
-                self.answered(errand, purpose, Err(refusal.clone()));
+            for (outgoing, purpose) in self.withdraw_writes() {
+                self.answered(outgoing, purpose, Err(refusal.clone()));
             }
             return;
         }
@@ -224,13 +225,15 @@ impl Sending<'_> {
     }
 
     /// Abandons the files, and returns the writes that have waited for them.
-    pub(super) fn withdraw_writes(&mut self) -> Vec<(ErrandId, Errand)> {
+    pub(super) fn withdraw_writes(&mut self) -> Vec<(OutgoingId, OutgoingRequest)> {
         let files = &mut self.running.files;
         files.waiting.clear();
         files.active.clear();
         let writes = files.writes.drain(..);
         writes
-            .filter_map(|(errand, _)| Some((errand, self.errands.remove(&errand)?.1)))
+            .filter_map(|(outgoing, _)| {
+                Some((outgoing, self.outgoing_requests.remove(&outgoing)?.1))
+            })
             .collect()
     }
 
@@ -288,9 +291,9 @@ fn visit_files(edit: &Edit, mut visit: impl FnMut(&Path<'static>, BlobId)) {
     if rows.iter().all(|row| blob_of(&row.attributes).is_none()) {
         return;
     }
-    let mut way = Way::new(edit.path());
+    let mut row_paths = RowPaths::new(edit.path());
     for row in rows {
-        if let (Some(path), Some(id)) = (way.to(row), blob_of(&row.attributes)) {
+        if let (Some(path), Some(id)) = (row_paths.to(row), blob_of(&row.attributes)) {
             visit(path, id);
         }
     }

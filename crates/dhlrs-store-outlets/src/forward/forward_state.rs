@@ -7,10 +7,10 @@ use dhlrs_path::StoreAddress;
 use dhlrs_store_core::config::Forward;
 use dhlrs_store_core::config::outlets::ForwardMode;
 use dhlrs_store_core::durable::chunk::{Entry, ForwardPayload};
+use dhlrs_store_core::durable::commit_group::Batch;
 use dhlrs_store_core::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION};
 use dhlrs_store_core::durable::record::Record;
 use dhlrs_store_core::durable::session::SessionId;
-use dhlrs_store_core::durable::ticket::Batch;
 use dhlrs_store_core::edits::cause::{self, named};
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::head::Head;
@@ -57,7 +57,7 @@ pub(crate) struct Running {
     pub(super) opening: bool,
     /// The commit group that contains the session's record. No message is sent in the session before that commit group
     /// is synced.
-    pub(super) session_from_ticket: u64,
+    pub(super) session_from_group: u64,
     /// The session in which the messages of the window are numbered. `None`: they have no session yet.
     pub(super) counted_in: Option<SessionId>,
     /// The last revision that may be sent in a session that precedes a start or a repair. If the log was restored from a
@@ -108,7 +108,7 @@ impl Running {
             log_at_ms: None,
             progress: None,
             opening: false,
-            session_from_ticket: 0,
+            session_from_group: 0,
             counted_in: None,
             inherited_upto: None,
             retry_at_ms: None,
@@ -190,7 +190,7 @@ impl Running {
 
     /// Returns the last revision that produces messages, including the `untold` changes that are not in the backlog
     /// yet.
-    pub(super) fn last_revision(&self, untold: &[Batch]) -> u64 {
+    pub(super) fn last_revision(&self, unnotified: &[Batch]) -> u64 {
         // A revision may touch the pattern and yet produce no message. No cursor ever points to such a revision.
         let with_messages = |Batch { changes, trees, .. }: &Batch| {
             let trees = trees.as_ref()?;
@@ -205,7 +205,7 @@ impl Running {
                 .is_empty();
             has_messages.then_some(changes.meta.revision)
         };
-        let last = untold.iter().rev().find_map(with_messages);
+        let last = unnotified.iter().rev().find_map(with_messages);
         last.unwrap_or_else(|| self.outlet.backlog.last())
     }
 
@@ -310,7 +310,7 @@ impl Running {
         let Some(cursor) = state.head.forwards.get_mut(&self.outlet.id) else {
             return;
         };
-        self.session_from_ticket = 0;
+        self.session_from_group = 0;
         self.window.take_back_all();
         if first_time {
             self.inherited_upto = cursor.session.map(|_| state.head.revision);

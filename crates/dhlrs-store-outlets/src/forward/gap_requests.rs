@@ -46,7 +46,7 @@ impl Forwarding<'_> {
                 }
             }
         }
-        self.state.tickets.require_sync();
+        self.state.commit_groups.require_sync();
         self.pump_forwards(out);
         let mut reports = self.forwards.backlogs(now, &self.state.head);
         reports.extend(incoming.iter().map(|(_, gap)| gap.report()));

@@ -6,7 +6,7 @@ use dhlrs_store_core::durable::cursor::ForwardId;
 use dhlrs_store_core::durable::gap::{GapCause, Gaps, Goal};
 use dhlrs_store_core::durable::record::Record;
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::Answer;
 
@@ -166,16 +166,16 @@ impl Forwarding<'_> {
             state: self.state,
             place,
             running: self.forwards.list.get_mut(place)?,
-            errands: &mut self.forwards.errands,
+            outgoing_requests: &mut self.forwards.outgoing_requests,
             out,
         })
     }
 
-    pub fn errand_done(&mut self, id: ErrandId, result: Answer, out: &mut Outputs) {
-        if let Some((place, errand)) = self.forwards.errands.remove(&id)
+    pub fn outgoing_answered(&mut self, id: OutgoingId, result: Answer, out: &mut Outputs) {
+        if let Some((place, outgoing)) = self.forwards.outgoing_requests.remove(&id)
             && let Some(mut sending) = self.sending(place, out)
         {
-            sending.answered(id, errand, result);
+            sending.answered(id, outgoing, result);
         }
         self.pump_forwards(out);
     }

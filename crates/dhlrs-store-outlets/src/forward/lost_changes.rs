@@ -105,7 +105,7 @@ impl Sending<'_> {
         });
         running.leave_session(self.state);
         // The files are deleted when this cursor is synced.
-        self.state.tickets.require_sync();
+        self.state.commit_groups.require_sync();
         Some(())
     }
 

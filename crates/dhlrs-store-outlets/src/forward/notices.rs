@@ -10,7 +10,7 @@ use dhlrs_wire::{
 use crate::forward::forward_state::Running;
 use crate::forward::report::{gap_cause, is_repairing};
 use crate::forward::sender::Sending;
-use crate::forward::{Errand, Forwards, sources};
+use crate::forward::{Forwards, OutgoingRequest, sources};
 
 /// The interval in ms at which an open gap or move is reported, and a failed notice is retried.
 const NOTICE_MS: u64 = 15_000;
@@ -107,7 +107,7 @@ impl Sending<'_> {
             problems: running.notices.problems.clone(),
             dismissed_moves: sources::own_moves(&self.state.head, running.outlet.id).dismissed,
         };
-        self.ask(Errand::Notice, Request::Gap(Box::new(notice)));
+        self.ask(OutgoingRequest::Notice, Request::Gap(Box::new(notice)));
     }
 
     pub(super) fn notice_answered(&mut self, result: &Answer) {
@@ -135,7 +135,7 @@ impl Sending<'_> {
             && self.state.is_open()
         {
             self.settle(*action);
-            self.state.tickets.require_sync();
+            self.state.commit_groups.require_sync();
         }
     }
 }

@@ -149,21 +149,23 @@ impl Outlet {
         }
     }
 
-    pub(super) fn note_sealed(&mut self, ticket: u64, head: &Head) {
+    pub(super) fn note_sealed(&mut self, commit_group: u64, head: &Head) {
         if let Some(revision) = self.logged_revision(head)
             && self
                 .unsynced
                 .back()
                 .is_none_or(|(_, last)| *last != revision)
         {
-            self.unsynced.push_back((ticket, revision));
+            self.unsynced.push_back((commit_group, revision));
         }
     }
 
     /// Drops the entries that a restart would not send again.
     pub(super) fn release_synced(&mut self, state: &State) {
-        let synced = state.tickets.synced();
-        while let Some((_, revision)) = self.unsynced.pop_front_if(|(ticket, _)| *ticket <= synced)
+        let synced = state.commit_groups.synced();
+        while let Some((_, revision)) = self
+            .unsynced
+            .pop_front_if(|(commit_group, _)| *commit_group <= synced)
         {
             self.backlog.release(revision);
         }

@@ -10,7 +10,7 @@ use dhlrs_store_core::edits::cause;
 use dhlrs_wire::{Answer, Extra, ForwardProbe, Intent, ProbeAnswer, Reply, Request, Revision};
 
 use crate::forward::sender::Sending;
-use crate::forward::{Duty, Errand};
+use crate::forward::{Duty, OutgoingRequest};
 
 /// Interval in ms between the probes of a forward.
 pub(super) const PROBE_MS: u64 = 600_000;
@@ -79,7 +79,7 @@ impl Sending<'_> {
             sender,
             seen,
         }));
-        self.ask(Errand::Probe { seen, session }, request);
+        self.ask(OutgoingRequest::Probe { seen, session }, request);
     }
 
     pub(super) fn probe_answered(

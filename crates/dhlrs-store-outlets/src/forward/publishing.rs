@@ -11,10 +11,10 @@ use dhlrs_bag::{Snapshot, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::{Pattern, StoreAddress};
 use dhlrs_store_core::durable::chunk::{Amount, Entry};
+use dhlrs_store_core::durable::commit_group::Batch;
 use dhlrs_store_core::durable::cursor::{ForwardId, TopicCursor};
 use dhlrs_store_core::durable::gap::GapCause;
 use dhlrs_store_core::durable::record::Record;
-use dhlrs_store_core::durable::ticket::Batch;
 use dhlrs_store_core::edits::cause::{self, named};
 use dhlrs_store_core::error::{StoreError, StoreErrorKind};
 use dhlrs_store_core::port::Revised;
@@ -182,7 +182,7 @@ impl Publishing {
 
     /// Marks a checkpoint's revision at the end of the backlog. A process that starts from that checkpoint can then
     /// verify that the backlog is complete.
-    pub(super) fn mark_checkpoint(&mut self, revision: u64) {
+    pub(super) fn compaction_checkpoint(&mut self, revision: u64) {
         if !self.outlet.backlog.is_spooled {
             return;
         }
@@ -221,7 +221,7 @@ impl Publishing {
         self.log_cursor(state);
         self.outlet.log_gaps(state);
         // The files are deleted when this cursor is synced.
-        state.tickets.require_sync();
+        state.commit_groups.require_sync();
     }
 
     /// Returns the revision just before the first untranslated revision. `None`: there are no untranslated revisions.
@@ -241,10 +241,14 @@ impl Publishing {
 
     /// Returns the cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that this
     /// publication has not received yet.
-    pub(super) fn cursor_for_image(&self, revision: u64, untold: &[Batch]) -> Option<TopicCursor> {
+    pub(super) fn cursor_for_image(
+        &self,
+        revision: u64,
+        unnotified: &[Batch],
+    ) -> Option<TopicCursor> {
         let mut cursor = self.cursor.clone()?;
         if self.lacks_nothing(&cursor)
-            && !untold
+            && !unnotified
                 .iter()
                 .any(|batch| self.outlet.concerns(&batch.changes))
         {

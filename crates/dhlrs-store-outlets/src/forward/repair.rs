@@ -4,7 +4,7 @@ use dhlrs_store_core::config::outlets::ForwardMode;
 use dhlrs_store_core::durable::cursor::ForwardCursor;
 use dhlrs_store_core::durable::gap::{Foreign, GapCause, Goal};
 use dhlrs_store_core::port::Output;
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request};
 
 use crate::forward::backlog::Next;
@@ -14,7 +14,7 @@ use crate::forward::outlet::DIFFERS;
 use crate::forward::probe::PROBE_MS;
 use crate::forward::sender::Sending;
 use crate::forward::window::QUICK_MS_MAX;
-use crate::forward::{Errand, present};
+use crate::forward::{OutgoingRequest, present};
 
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
@@ -30,7 +30,7 @@ const TIMEOUTS_MAX: u32 = 6;
 pub(super) struct Mending {
     comparison: Option<Comparison>,
     /// The request of the comparison that is in flight.
-    errand: Option<ErrandId>,
+    outgoing: Option<OutgoingId>,
     /// Monotonic time in ms at which the comparison has sent its last request.
     asked_ms: u64,
     /// Monotonic time in ms at which the comparison has asked for its session.
@@ -68,7 +68,7 @@ impl Mending {
     /// Cancels the comparison. If its goal is still set, the comparison restarts with a newer tree.
     pub(super) fn cancel(&mut self) {
         self.comparison = None;
-        self.errand = None;
+        self.outgoing = None;
         self.rests_until_ms = None;
         self.failure = None;
     }
@@ -77,7 +77,7 @@ impl Mending {
     pub(super) fn probe_by(&mut self, at_ms: u64) {
         // The request in flight may be lost, and has a long timeout.
         if std::mem::take(&mut self.timeouts) > 0 {
-            self.errand = None;
+            self.outgoing = None;
         }
         for timer in [
             &mut self.probe_at_ms,
@@ -277,7 +277,7 @@ impl Sending<'_> {
         };
         let revision = comparison.revision;
         let is_partial = matches!(comparison.task, Task::Fill | Task::Retry);
-        if running.mending.errand.is_some()
+        if running.mending.outgoing.is_some()
             || running.mending.rests_until_ms.is_some()
             || is_partial && comparison.session().is_some() && running.probes.is_awaited
             || first <= revision
@@ -297,17 +297,17 @@ impl Sending<'_> {
         if let Request::Write(intent) = &mut request {
             self.announce(intent);
         }
-        self.running.mending.errand = Some(self.ask(Errand::Comparison, request));
+        self.running.mending.outgoing = Some(self.ask(OutgoingRequest::Comparison, request));
         is_free
     }
 
-    pub(super) fn comparison_answered(&mut self, id: ErrandId, result: Answer) {
+    pub(super) fn comparison_answered(&mut self, id: OutgoingId, result: Answer) {
         if let Ok(Reply::Written(written)) = &result {
             self.note_moves(written);
         }
         let mending = &mut self.running.mending;
         let (Some(_), Some(comparison)) = (
-            mending.errand.take_if(|own| *own == id),
+            mending.outgoing.take_if(|own| *own == id),
             &mut mending.comparison,
         ) else {
             return;
@@ -385,7 +385,10 @@ impl Sending<'_> {
         // The counters of the forward's session would not reveal that the target has lost the repair. A later session does.
         self.running.inherited_upto = Some(comparison.revision);
         if let Some(session) = comparison.session() {
-            self.ask(Errand::Comparison, Request::CloseSession { session });
+            self.ask(
+                OutgoingRequest::Comparison,
+                Request::CloseSession { session },
+            );
         }
         let mending = &mut self.running.mending;
         let outlet = &mut self.running.outlet;

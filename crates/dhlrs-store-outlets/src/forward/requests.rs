@@ -18,7 +18,7 @@ impl Forwarding<'_> {
             let moves = sources::take_notice(self.state, own, notice, now.wall_ms);
             let mark = reported_gaps::take_notice(self.state, own, notice);
             let result = mark.map(|mark| Reply::Gap(mark, Box::new(moves)));
-            self.state.tickets.answer(id, result);
+            self.state.commit_groups.answer(id, result);
         }
     }
 
@@ -48,7 +48,7 @@ impl Forwarding<'_> {
             self.state.log(&Record::Materialised(Vec::new()));
         }
         self.state
-            .tickets
+            .commit_groups
             .answer(id, Ok(Reply::Probed(Box::new(answer))));
     }
 
@@ -101,7 +101,7 @@ impl Forwarding<'_> {
                 Err(_) if !dropped.is_empty() => Ok(Reply::Backlogs(dropped)),
                 result => result,
             };
-            self.state.tickets.answer(id, result);
+            self.state.commit_groups.answer(id, result);
         }
     }
 }

@@ -9,13 +9,13 @@ use dhlrs_store_core::durable::gap::GapCause;
 use dhlrs_store_core::durable::record::Record;
 use dhlrs_store_core::durable::session::SessionId;
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{Answer, Refusal, RefusalKind, Reply, Request};
 
 use crate::forward::backlog::Next;
 use crate::forward::forward_state::Running;
-use crate::forward::{Errand, Setting, bulk};
+use crate::forward::{OutgoingRequest, Setting, bulk};
 
 /// The time that a request waits for its answer before it is sent again, in ms.
 pub(super) const TIMEOUT_MS: u64 = 10_000;
@@ -30,7 +30,7 @@ pub(super) struct Sending<'a> {
     /// The index of the forward among the store's forwards.
     pub(super) place: usize,
     pub(super) running: &'a mut Running,
-    pub(super) errands: &'a mut BTreeMap<ErrandId, (usize, Errand)>,
+    pub(super) outgoing_requests: &'a mut BTreeMap<OutgoingId, (usize, OutgoingRequest)>,
     pub(super) out: &'a mut Outputs,
 }
 
@@ -110,7 +110,7 @@ impl Sending<'_> {
     fn send(&mut self) {
         let Some(session) = self.cursor().and_then(|cursor| cursor.session) else {
             self.running.opening = true;
-            self.ask(Errand::Open, Request::OpenSession);
+            self.ask(OutgoingRequest::Open, Request::OpenSession);
             return;
         };
         if !self.is_probed(session) {
@@ -118,7 +118,7 @@ impl Sending<'_> {
         }
         // A crash before this commit group is on disk would make the store forget the session, so nothing is sent in
         // the session yet.
-        if self.state.tickets.synced() < self.running.session_from_ticket {
+        if self.state.commit_groups.synced() < self.running.session_from_group {
             return;
         }
         self.leave_to_retry();
@@ -137,7 +137,7 @@ impl Sending<'_> {
                 None => Request::Writes(intents),
             };
             self.ask(
-                Errand::Messages {
+                OutgoingRequest::Messages {
                     session,
                     first,
                     count,
@@ -162,24 +162,28 @@ impl Sending<'_> {
         }
     }
 
-    pub(super) fn ask(&mut self, purpose: Errand, request: Request) -> ErrandId {
+    pub(super) fn ask(&mut self, purpose: OutgoingRequest, request: Request) -> OutgoingId {
         let request = self.with_archived_records(request);
-        let errand = self.state.next_errand();
-        self.errands.insert(errand, (self.place, purpose));
-        self.send_after_files(errand, request);
-        errand
+        let outgoing = self.state.next_outgoing_id();
+        self.outgoing_requests
+            .insert(outgoing, (self.place, purpose));
+        self.send_after_files(outgoing, request);
+        outgoing
     }
 
-    pub(super) fn answered(&mut self, id: ErrandId, errand: Errand, result: Answer) {
-        match errand {
-            Errand::Open => self.session_answered(result),
+    pub(super) fn answered(&mut self, id: OutgoingId, outgoing: OutgoingRequest, result: Answer) {
+        match outgoing {
+            OutgoingRequest::Open => self.session_answered(result),
             // These counters belong to a session that was abandoned.
-            Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
-            Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
-            Errand::Probe { seen, session } => self.probe_answered(seen, session, result),
-            Errand::File => self.file_answered(id, result),
-            Errand::Notice => self.notice_answered(&result),
-            Errand::Comparison => self.comparison_answered(id, result),
+            OutgoingRequest::Messages { session, .. }
+                if self.running.counted_in != Some(session) => {}
+            OutgoingRequest::Messages { first, count, .. } => {
+                self.messages_answered(first, count, result)
+            }
+            OutgoingRequest::Probe { seen, session } => self.probe_answered(seen, session, result),
+            OutgoingRequest::File => self.file_answered(id, result),
+            OutgoingRequest::Notice => self.notice_answered(&result),
+            OutgoingRequest::Comparison => self.comparison_answered(id, result),
         }
     }
 
@@ -212,8 +216,8 @@ impl Sending<'_> {
         running.note_success();
         running.mending.end_rest();
         if self.state.config.logged {
-            running.session_from_ticket = self.state.tickets.number();
-            self.state.tickets.require_sync();
+            running.session_from_group = self.state.commit_groups.number();
+            self.state.commit_groups.require_sync();
         }
         running.progress = Some(ForwardCursor {
             counter: 0,

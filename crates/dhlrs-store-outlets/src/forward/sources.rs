@@ -324,7 +324,7 @@ impl Forwards {
                 reports.push(report(&source.name, &source.target));
             }
         }
-        state.tickets.require_sync();
+        state.commit_groups.require_sync();
         reports.truncate(SOURCES_LISTED_MAX);
         reports
     }

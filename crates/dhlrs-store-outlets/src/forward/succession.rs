@@ -44,7 +44,7 @@ impl Forwarding<'_> {
     /// Stops sending, and forgets all progress that is not committed.
     pub fn stand_by(&mut self) {
         self.forwards.setting.duty = Duty::StandsBy;
-        self.forwards.errands.clear();
+        self.forwards.outgoing_requests.clear();
         for publishing in &mut self.forwards.publishing {
             publishing.stand_by();
         }

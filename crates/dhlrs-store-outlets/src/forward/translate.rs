@@ -13,7 +13,7 @@ use dhlrs_document::blob_of;
 use dhlrs_path::{Path, Pattern};
 use dhlrs_store_core::config::Forward;
 use dhlrs_store_core::config::shard::Shard;
-use dhlrs_store_core::edits::messages::{Way, packed, written_path};
+use dhlrs_store_core::edits::messages::{RowPaths, packed, written_path};
 use dhlrs_store_core::edits::regions::{Region, regions, regions_of};
 
 use crate::forward::order::{only_reorders, placements};
@@ -250,14 +250,14 @@ impl Translator<'_> {
         if self.is_removable(path, node.stored_value()) {
             return self.remove(path, node.attributes());
         }
-        let mut way = Way::new(path);
+        let mut row_paths = RowPaths::new(path);
         let mut gone: Option<u16> = None;
         for row in node.rows() {
             if gone.is_some_and(|depth| row.depth > depth) {
                 continue;
             }
             gone = None;
-            if let Some(path) = way.to(&row)
+            if let Some(path) = row_paths.to(&row)
                 && self.is_removable(path, row.value.as_ref())
             {
                 gone = Some(row.depth);
@@ -293,9 +293,9 @@ impl Translator<'_> {
     /// Sends every node that matches at `path` or below it.
     fn enter(&mut self, node: &BagNode<'_>, path: &Path<'_>) {
         self.enter_one(row_of(node), path);
-        let mut way = Way::new(path);
+        let mut row_paths = RowPaths::new(path);
         for row in node.rows() {
-            if let Some(path) = way.to(&row) {
+            if let Some(path) = row_paths.to(&row) {
                 self.enter_one(row, path);
             }
         }

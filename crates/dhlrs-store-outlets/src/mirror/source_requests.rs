@@ -9,7 +9,7 @@ use dhlrs_store_core::edits::messages::packed;
 use dhlrs_store_core::kinds::difference::TreeDifference;
 use dhlrs_store_core::planted::MirrorFault;
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{
     Answer, ChangedRow, ChangesAnswer, ChangesPage, Incarnation, Reply, Request, Revision,
@@ -33,7 +33,7 @@ const ANSWER_SPARE_BYTES: u64 = 64 << 20;
 #[derive(Debug)]
 pub(super) struct Asking {
     /// The request in flight.
-    errand: ErrandId,
+    outgoing: OutgoingId,
     /// Monotonic time in ms at which the first request was sent.
     sent_ms: u64,
     /// The pages received so far. `None`: the first request is not answered yet.
@@ -106,14 +106,14 @@ impl Mirror {
             self.phase = Phase::Paused(u64::MAX);
             return;
         };
-        let (errand, timeout_ms) = (state.next_errand(), REQUEST_MS_MAX);
+        let (outgoing, timeout_ms) = (state.next_outgoing_id(), REQUEST_MS_MAX);
         self.phase = Phase::Asking(Asking {
-            errand,
+            outgoing,
             sent_ms,
             collected,
         });
-        out.push(Output::Errand {
-            errand,
+        out.push(Output::OutgoingRequest {
+            outgoing,
             target,
             request,
             timeout_ms,
@@ -121,9 +121,9 @@ impl Mirror {
     }
 
     /// Removes and returns the pending poll if `errand` belongs to it. Otherwise returns `None`.
-    fn answered(&mut self, errand: ErrandId) -> Option<Asking> {
+    fn answered(&mut self, outgoing: OutgoingId) -> Option<Asking> {
         match std::mem::replace(&mut self.phase, Phase::Paused(0)) {
-            Phase::Asking(asking) if asking.errand == errand => Some(asking),
+            Phase::Asking(asking) if asking.outgoing == outgoing => Some(asking),
             other => {
                 self.phase = other;
                 None
@@ -135,11 +135,11 @@ impl Mirror {
         &mut self,
         state: &mut State,
         now: Time,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         answer: Answer,
         out: &mut Outputs,
     ) {
-        let Some(asking) = self.answered(errand) else {
+        let Some(asking) = self.answered(outgoing) else {
             return;
         };
         let done = match answer {
@@ -169,7 +169,7 @@ impl Mirror {
                 .and_then(|()| {
                     let at_ms = sent_ms.saturating_add(answer.held_ms).min(now.monotonic_ms);
                     let age_ms =
-                        answer.age_ms * u64::from(!MirrorFault::OriginalsAgeIgnored.is_planted());
+                        answer.age_ms * u64::from(!MirrorFault::SourceAgeIgnored.is_planted());
                     let is_later = |since: Revision| {
                         answer.revision.incarnation.continues(since.incarnation)
                             && since.number <= answer.revision.number
@@ -323,8 +323,8 @@ impl Mirror {
         }
         self.replacement = Some(Replacement(origin));
         if let Some(cursor) = answer.page.next {
-            out.push(Output::Errand {
-                errand: state.next_errand(),
+            out.push(Output::OutgoingRequest {
+                outgoing: state.next_outgoing_id(),
                 target: address.clone(),
                 request: Request::EndRead { read: cursor.read },
                 timeout_ms: REQUEST_MS_MAX,

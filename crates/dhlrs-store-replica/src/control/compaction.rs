@@ -4,7 +4,7 @@
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlRecord, Payload};
 use dhlrs_reducer::Reducer;
-use dhlrs_store_core::durable::mark_checkpoint::{NextMark, Obstacle};
+use dhlrs_store_core::durable::compaction_checkpoint::{NextCompaction, Obstacle};
 use dhlrs_store_core::port::Output;
 use dhlrs_store_core::port::memory::MemoryPressure;
 use dhlrs_store_core::port::work::{Task, Work};
@@ -60,7 +60,7 @@ impl Compaction {
     pub(crate) fn resume_checks(&mut self, reducer: &Reducer, now: Time) {
         if self.quiet_checks >= IDLE_CHECKS
             && progress(reducer) != self.progress_at_check
-            && reducer.compaction().wants_mark()
+            && reducer.compaction().wants_compaction()
         {
             self.quiet_checks = 0;
             self.next_check_ms = Some(now.monotonic_ms.saturating_add(CHECK_MS));
@@ -102,9 +102,9 @@ impl Compaction {
         let Some(feeds) = feeds.filter(|_| !ends.is_empty()) else {
             return;
         };
-        let mark = Box::new(NextMark {
+        let mark = Box::new(NextCompaction {
             feeds,
-            trial: ledger.reducer.mark_trial(ends),
+            trial: ledger.reducer.compaction_trial(ends),
             outcome: None,
         });
         self.is_trying = true;
@@ -119,9 +119,9 @@ impl Compaction {
         if is_early || self.keeps_history {
             return false;
         }
-        let (progress, wants_mark) = (
+        let (progress, wants_compaction) = (
             progress(&replica.reducer),
-            replica.reducer.compaction().wants_mark(),
+            replica.reducer.compaction().wants_compaction(),
         );
         let ledger = replica.ledger();
         let is_first = self.compacted_ms.is_none();
@@ -139,7 +139,7 @@ impl Compaction {
         };
         // A store is idle too while it waits for its interval or for an absent writer, as most stores of a template do.
         let is_unchanged = std::mem::replace(&mut self.progress_at_check, progress) == progress;
-        let is_quiet = progress.0 > 0 && (!wants_mark || is_unchanged && has_cooled_down);
+        let is_quiet = progress.0 > 0 && (!wants_compaction || is_unchanged && has_cooled_down);
         self.quiet_checks = if is_quiet {
             self.quiet_checks.saturating_add(1)
         } else {
@@ -150,7 +150,7 @@ impl Compaction {
         } else {
             let due_ms = keeper.mark_interval_ms.checked_sub(since_ms);
             let waits = [due_ms, keeper.evict_after_ms].into_iter().flatten();
-            let waits = waits.filter(|_| wants_mark);
+            let waits = waits.filter(|_| wants_compaction);
             waits.fold(IDLE_CHECK_MS, u64::min).max(CHECK_MS)
         };
         self.next_check_ms = Some(now.monotonic_ms.saturating_add(pause_ms));
@@ -158,7 +158,7 @@ impl Compaction {
         let is_urgent = has_cooled_down && state.memory.pressure != MemoryPressure::Normal;
         !self.is_trying
             && (ledger.is_compaction_due(nodes, has_cooled_down, since_ms)
-                || is_urgent && wants_mark)
+                || is_urgent && wants_compaction)
     }
 
     /// Writes a compaction point after its trial compaction has finished. If the trial's result is outdated, a new
@@ -167,7 +167,7 @@ impl Compaction {
         &mut self,
         exchange: &mut Exchange<'_, '_>,
         follower: &mut ControlFollower,
-        mut mark: Box<NextMark>,
+        mut mark: Box<NextCompaction>,
     ) {
         let recorder = &mut exchange.recorder;
         (self.is_trying, self.compacted_ms) = (false, Some(recorder.now.monotonic_ms));
@@ -201,7 +201,7 @@ impl Compaction {
 fn progress(reducer: &Reducer) -> (u64, u64) {
     (
         reducer.control_number(),
-        reducer.compaction().events_since_mark(),
+        reducer.compaction().events_since_compaction(),
     )
 }
 

@@ -5,12 +5,12 @@ use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
-use dhlrs_store_core::durable::mark_checkpoint::{join, outline, part};
+use dhlrs_store_core::durable::compaction_checkpoint::{join, outline, part};
 use dhlrs_store_core::durable::record::Merged;
 use dhlrs_store_core::kinds::owned::no_checkpoint;
 use dhlrs_store_core::port::long_read::{Computed, LongRead};
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::{ErrandId, RequestId};
+use dhlrs_store_core::request::{OutgoingId, RequestId};
 use dhlrs_store_core::state::State;
 use dhlrs_wire::{
     Answer, BlobReply, DraftCause, Problem, ProblemKind, Refusal, RefusalKind, Reply, Request,
@@ -53,7 +53,7 @@ struct Fetch {
     outline: Option<Outline>,
     /// The index of the next chunk.
     next: u32,
-    errand: ErrandId,
+    outgoing: OutgoingId,
 }
 
 /// A checkpoint that could not be fetched.
@@ -98,13 +98,13 @@ impl Join {
         if failed.as_ref() == Some(&from) && neighbours.len() > 1 {
             return self.retry_later(recorder.now, None);
         }
-        let errand = ask_for_checkpoint(state, &from, mark.number(), None, out);
+        let outgoing = ask_for_checkpoint(state, &from, mark.number(), None, out);
         self.fetch = Some(Fetch {
             mark,
             from,
             outline: None,
             next: 0,
-            errand,
+            outgoing,
         });
     }
 
@@ -169,11 +169,11 @@ pub(crate) fn retry_join(exchange: &mut Exchange<'_, '_>) {
 pub(crate) fn handle_checkpoint_answer(
     exchange: &mut Exchange<'_, '_>,
     follower: &mut ControlFollower,
-    errand: ErrandId,
+    outgoing: OutgoingId,
     result: &Answer,
 ) {
     let join = &mut exchange.inbound.join;
-    let Some(fetch) = join.fetch.take_if(|fetch| fetch.errand == errand) else {
+    let Some(fetch) = join.fetch.take_if(|fetch| fetch.outgoing == outgoing) else {
         return;
     };
     let from = fetch.from.clone();
@@ -224,7 +224,7 @@ fn continue_fetch(
         }
     }
     let next = Some(fetch.next);
-    fetch.errand = ask_for_checkpoint(recorder.cx.state, &fetch.from, number, next, exchange.out);
+    fetch.outgoing = ask_for_checkpoint(recorder.cx.state, &fetch.from, number, next, exchange.out);
     join.fetch = Some(fetch);
     true
 }
@@ -322,15 +322,15 @@ fn ask_for_checkpoint(
     mark: u64,
     piece: Option<u32>,
     out: &mut Outputs,
-) -> ErrandId {
-    let errand = state.next_errand();
-    out.push(Output::Errand {
-        errand,
+) -> OutgoingId {
+    let outgoing = state.next_outgoing_id();
+    out.push(Output::OutgoingRequest {
+        outgoing,
         target: from.clone(),
-        request: Request::MarkCheckpoint { mark, piece },
+        request: Request::CompactionCheckpoint { mark, piece },
         timeout_ms: PIECE_TIMEOUT_MS,
     });
-    errand
+    outgoing
 }
 
 /// The checkpoint that neighbours fetch from this process. `None`: no neighbour has requested one recently.

@@ -3,7 +3,7 @@
 use dhlrs_blob::{Outline, PIECE_BYTES};
 use dhlrs_codec::{as_bytes, bounded_bytes};
 use dhlrs_feed::{ControlRecord, SIGNED_RECORD_BYTES_MAX, SignedRecord};
-use dhlrs_store_core::durable::mark_checkpoint::{outline, part};
+use dhlrs_store_core::durable::compaction_checkpoint::{outline, part};
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 use serde::{Deserialize, Serialize};
 

@@ -143,7 +143,7 @@ impl OwnFeeds {
     pub(crate) fn confirmed_ends(&self, feeds: &Feeds) -> impl Iterator<Item = (FeedId, u64)> {
         self.written.keys().map(|feed| {
             let now = match feeds {
-                Feeds::Gossiping(anti_entropy) => anti_entropy.heard_upto(feed),
+                Feeds::Gossiping(anti_entropy) => anti_entropy.acknowledged_upto(feed),
                 Feeds::Reading(_) => 0,
             };
             let before = self.confirmed.get(feed).copied().unwrap_or(0);

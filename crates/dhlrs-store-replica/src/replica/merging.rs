@@ -180,7 +180,7 @@ impl Replica {
             }
         }
         let notified = self.reducer.show(changes, bag, revision);
-        lost.note_told(&notified);
+        lost.note_notified(&notified);
         notified
     }
 

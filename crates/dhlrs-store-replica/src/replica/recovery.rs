@@ -7,8 +7,8 @@ use dhlrs_feed::{AntiEntropy, Capability, FeedId, FeedSet, OwnRecord, SignedReco
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::ReducerReader;
 use dhlrs_store_core::config::Replication;
+use dhlrs_store_core::durable::compaction_checkpoint;
 use dhlrs_store_core::durable::image::Part;
-use dhlrs_store_core::durable::mark_checkpoint;
 use dhlrs_store_core::durable::record::{Merged, OwnChange, Record};
 use dhlrs_store_core::durable::replica::{LocalFact, ReplicaHead, ReplicaPart};
 use dhlrs_store_core::durable::replica_image::ReplicaImage;
@@ -227,7 +227,7 @@ impl Replica {
             Merged::Mark(bytes) => {
                 let mark = SignedRecord::decode(&bytes).map_err(control)?;
                 let arrived = std::mem::take(&mut self.arriving);
-                let parts = mark_checkpoint::part(&arrived);
+                let parts = compaction_checkpoint::part(&arrived);
                 let (feeds, reducer) = parts.ok_or_else(|| misplaced("a Mark"))?;
                 let verifier = &*self.replication.keys.verifier;
                 incoming.take(set.begin_at(&mark, feeds, verifier).map_err(control)?);

@@ -11,7 +11,7 @@ use dhlrs_wire::DraftCause;
 use crate::exchange::Exchange;
 use crate::feed_closures::{PendingClosures, abandon_feed};
 use crate::migrate;
-use crate::old_replica::OldCopy;
+use crate::old_replica::OldReplica;
 use crate::parts::drafts::is_saved;
 use crate::parts::feeds::Feeds;
 use crate::parts::shares::function_names;
@@ -111,7 +111,7 @@ impl Replicated {
     }
 
     /// Passes the replica its old replicas, oldest first.
-    pub fn return_from(&mut self, old_replicas: Vec<OldCopy>) {
+    pub fn rejoin_from(&mut self, old_replicas: Vec<OldReplica>) {
         self.rejoin.old_replicas = Some(old_replicas);
     }
 }

@@ -188,7 +188,7 @@ impl Replicated {
     }
 
     /// Applies the pending feed closures, as a checkpoint requires.
-    pub fn apply_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+    pub fn apply_closures(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let mut recorder = Recorder::new(&mut self.replica, &mut self.merges, cx, now);
         self.inbound.closures.apply(&mut recorder);
     }
@@ -204,7 +204,7 @@ impl Replicated {
     /// events that it could sign differently.
     pub fn seal_due(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let is_due = match cx.state.config.logged {
-            true => cx.state.tickets.is_due(),
+            true => cx.state.commit_groups.is_due(),
             false => {
                 let own = self.replica.own.current.as_ref();
                 let due = own.and_then(|own| own.writer.due());

@@ -32,7 +32,7 @@ impl CutOff {
 
 /// The progress of the comparison with old replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReturnProgress {
+pub enum RejoinProgress {
     /// No old replicas have been passed in since the replica last read its log.
     NotBegun,
     Waiting,
@@ -117,7 +117,7 @@ impl<'a> ReplicaView<'a> {
             return;
         }
         for feed in replica.own.written.keys() {
-            let heard = anti_entropy.heard_upto(feed);
+            let heard = anti_entropy.acknowledged_upto(feed);
             let end = confirmed.entry(*feed).or_default();
             // Our signed batches beyond the feed's head wait until the peer reports its position, so they have not been
             // compared yet.
@@ -176,7 +176,7 @@ impl<'a> ReplicaView<'a> {
         };
         // `events_apart` does not count feeds of which this replica has no events yet.
         matches!(&replicated.replica.feeds, Feeds::Gossiping(anti_entropy) if anti_entropy.is_whole())
-            && self.state.tickets.is_idle()
+            && self.state.commit_groups.is_idle()
             && !replicated.merges.will_reapply(&replicated.replica)
             && !replicated.rejoin.is_pending()
             && self.cut_off() != Some(CutOff::Forked)
@@ -200,14 +200,14 @@ impl<'a> ReplicaView<'a> {
 
     /// Returns the comparison's progress, or `None` if the store is not an open replica.
     #[must_use]
-    pub fn return_progress(self) -> Option<ReturnProgress> {
+    pub fn rejoin_progress(self) -> Option<RejoinProgress> {
         let (Some(replicated), true) = (self.own, self.state.is_open()) else {
             return None;
         };
         Some(match replicated.rejoin.old_replicas.as_deref() {
-            None => ReturnProgress::NotBegun,
-            Some([]) if !self.state.tickets.has_records() => ReturnProgress::Done,
-            Some(_) => ReturnProgress::Waiting,
+            None => RejoinProgress::NotBegun,
+            Some([]) if !self.state.commit_groups.has_records() => RejoinProgress::Done,
+            Some(_) => RejoinProgress::Waiting,
         })
     }
 }

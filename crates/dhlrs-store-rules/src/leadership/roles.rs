@@ -19,13 +19,13 @@ use super::{Leading, Phase};
 use crate::nodes::{FIRED, KEPT_BY_LEADER};
 use crate::own_facts;
 use crate::restores::uncommitted_records;
-use crate::ruled::{RuleContext, Ruled};
+use crate::rule_store::{RuleContext, RuleStore};
 
 /// Minimum interval in ms at which a follower checks the results of the leader's calls. New results restart the
 /// follower's rules.
 const ANSWERS_EVERY_MS: u64 = 2_000;
 
-impl Ruled {
+impl RuleStore {
     /// Returns the precondition of a rule's write to the strong store. `None`: there is no such store, or this member
     /// does not react.
     pub fn fence(&self) -> Option<Extra> {

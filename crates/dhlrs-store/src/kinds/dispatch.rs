@@ -7,7 +7,7 @@ use dhlrs_store_core::kinds::concluded::Concluded;
 use dhlrs_store_core::kinds::neighbours::Neighbours;
 use dhlrs_store_core::kinds::owned;
 use dhlrs_store_core::port::{Gossip, Output, Outputs, Source};
-use dhlrs_store_core::request::{Caller, ErrandId, KindRequest, RequestId};
+use dhlrs_store_core::request::{Caller, KindRequest, OutgoingId, RequestId};
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::write::apply::Decided;
 use dhlrs_store_core::write::checking::order_checked;
@@ -18,13 +18,13 @@ use dhlrs_wire::{Answer, Extra, Intent, Refusal, RefusalKind};
 use crate::kinds::{Context, Kind, KindName};
 
 #[cfg(feature = "replicated")]
-use dhlrs_store_core::durable::mark_checkpoint::NextMark;
+use dhlrs_store_core::durable::compaction_checkpoint::NextCompaction;
 
 impl Kind {
     /// Hands the tree of another store to the rules.
     pub(crate) fn source(&mut self, now: Time, source: Source, is_open: bool) {
         #[cfg(feature = "rules")]
-        if let Self::Ruled(own) = self {
+        if let Self::RuleStore(own) = self {
             own.source(now, source);
             if !is_open {
                 own.trim_sources();
@@ -33,10 +33,10 @@ impl Kind {
     }
 
     /// Passes the outcome of a function call to the rules that requested the call.
-    pub(crate) fn called(&mut self, errand: ErrandId, outcome: Outcome) {
+    pub(crate) fn called(&mut self, outgoing: OutgoingId, outcome: Outcome) {
         #[cfg(feature = "rules")]
-        if let Self::Ruled(own) = self {
-            own.settled(errand, outcome);
+        if let Self::RuleStore(own) = self {
+            own.settled(outgoing, outcome);
         }
     }
 
@@ -59,7 +59,7 @@ impl Kind {
                 let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: remove old records by a query, or use an owned or a strong store";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
-            _ if matches!(self.name(), KindName::Ruled | KindName::Mirror)
+            _ if matches!(self.name(), KindName::RuleStore | KindName::Mirror)
                 && Extra::ttls(&intent.extras).next().is_some() =>
             {
                 Err(Refusal::new(
@@ -76,12 +76,12 @@ impl Kind {
                 own.order(&mut cx.replica(), now, caller, intent, revision, room)
             }
             #[cfg(feature = "rules")]
-            Self::Ruled(_) if Extra::adds(&intent.extras).next().is_some() => {
+            Self::RuleStore(_) if Extra::adds(&intent.extras).next().is_some() => {
                 let message = "cannot add to a value in a rule store: apply the add in a store that the rules read";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
+            Self::RuleStore(own) => own.order(&mut cx.rules(), intent, revision, room),
             Self::Strong(strong) => order_checked(cx.state, now, intent, |state, intent| {
                 strong.order(state, intent, revision, room)
             }),
@@ -106,7 +106,7 @@ impl Kind {
     ) -> Option<Concluded> {
         match self {
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.conclude(&mut cx.rules(), now, out),
+            Self::RuleStore(own) => own.conclude(&mut cx.rules(), now, out),
             Self::Mirror(own) => own.go_on(cx.state, now, out),
             _ => None,
         }
@@ -118,7 +118,7 @@ impl Kind {
         #[cfg(feature = "replicated")]
         if let Self::Replicated(own) = self {
             if with_checkpoint {
-                own.apply_ends(&mut cx.replica(), now);
+                own.apply_closures(&mut cx.replica(), now);
             }
             own.note_first_share(&mut cx.replica(), now);
             own.seal_due(&mut cx.replica(), now);
@@ -139,7 +139,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(own) => own.durable(&mut cx.replica(), now, runs, out),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.begin_calls(cx.state, now, out),
+            Self::RuleStore(own) => own.begin_calls(cx.state, now, out),
         }
     }
 
@@ -165,21 +165,21 @@ impl Kind {
         &mut self,
         cx: &mut Context<'_>,
         now: Time,
-        mark: Box<NextMark>,
+        mark: Box<NextCompaction>,
         out: &mut Outputs,
     ) {
         #[cfg(feature = "replicated")]
         if let Self::Replicated(own) = self {
-            own.write_mark(&mut cx.replica(), now, mark, out);
+            own.finish_compaction(&mut cx.replica(), now, mark, out);
         }
     }
 
     /// Handles the answer to an outgoing request of this store kind.
-    pub(crate) fn errand_done(
+    pub(crate) fn outgoing_answered(
         &mut self,
         cx: &mut Context<'_>,
         now: Time,
-        errand: ErrandId,
+        outgoing: OutgoingId,
         result: Answer,
         out: &mut Outputs,
     ) {
@@ -187,15 +187,15 @@ impl Kind {
             Self::Owned | Self::Strong(_) => {}
             #[cfg(feature = "replicated")]
             Self::Replicated(replicated) => {
-                replicated.joining_answered(&mut cx.replica(), now, errand, &result, out);
+                replicated.take_checkpoint_answer(&mut cx.replica(), now, outgoing, &result, out);
             }
             #[cfg(feature = "rules")]
-            Self::Ruled(ruled) => {
-                ruled.answered(now, (errand, &result), out);
+            Self::RuleStore(rule_store) => {
+                rule_store.answered(now, (outgoing, &result), out);
             }
             // A mirror polls again when its store opens.
             Self::Mirror(_) if !cx.state.is_open() => {}
-            Self::Mirror(mirror) => mirror.take_answer(cx.state, now, errand, result, out),
+            Self::Mirror(mirror) => mirror.take_answer(cx.state, now, outgoing, result, out),
         }
     }
 
@@ -214,7 +214,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.opened(&cx.rules()),
+            Self::RuleStore(own) => own.opened(&cx.rules()),
             Self::Mirror(own) => {
                 // A mirror may apply one answer from its source as several revisions. Rules must not see the
                 // intermediate revisions.
@@ -238,7 +238,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(own) => own.note_time(now),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => own.note_time(now),
+            Self::RuleStore(own) => own.note_time(now),
         }
     }
 
@@ -252,9 +252,11 @@ impl Kind {
             // The rules cannot continue while the store is closed after a log failure (fenced), or while its commit
             // group is full.
             #[cfg(feature = "rules")]
-            Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
+            Self::RuleStore(own) if state.is_open() && !state.commit_groups.is_full() => {
+                own.next_wake_ms()
+            }
             #[cfg(feature = "rules")]
-            Self::Ruled(_) => None,
+            Self::RuleStore(_) => None,
             Self::Mirror(own) => own.next_wake_ms().filter(|_| state.is_open()),
         }
     }
@@ -271,10 +273,10 @@ impl Kind {
     ) {
         match self {
             #[cfg(feature = "rules")]
-            Self::Ruled(own) if let KindRequest::Read(read) = request => {
+            Self::RuleStore(own) if let KindRequest::Read(read) = request => {
                 if cx.state.takes_more(id, out) {
                     let result = own.read(&mut cx.rules(), now, caller, *read);
-                    cx.state.tickets.answer(id, result);
+                    cx.state.commit_groups.answer(id, result);
                 }
             }
             Self::Mirror(own) if let KindRequest::Read(read) = request => {

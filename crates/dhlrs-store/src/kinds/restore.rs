@@ -19,7 +19,7 @@ use crate::kinds::{Kind, KindName, Setup};
 #[cfg(feature = "replicated")]
 use dhlrs_store_replica::{Replica, ReplicaReader, Replicated};
 #[cfg(feature = "rules")]
-use dhlrs_store_rules::Ruled;
+use dhlrs_store_rules::RuleStore;
 
 pub(crate) type ImageReader = image::ImageReader<KindParts>;
 pub(crate) type Restored = image::Restored<Kind>;
@@ -44,7 +44,7 @@ impl KindReader for KindParts {
             Part::Replica(_) => return Err(KindName::Replicated.lacks_feature()),
             Part::Rules(options) => self.other = Kind::of_rules(options)?,
             #[cfg(feature = "rules")]
-            Part::RulesRead(progress) if let Kind::Ruled(own) = &mut self.other => {
+            Part::RulesRead(progress) if let Kind::RuleStore(own) = &mut self.other => {
                 own.set_progress(progress)
             }
             Part::Mirror(options, mirrored) => {
@@ -67,9 +67,9 @@ impl KindReader for KindParts {
 impl Kind {
     fn of_rules(options: RuleOptions) -> Result<Self, StoreError> {
         #[cfg(feature = "rules")]
-        return Ok(Self::Ruled(Box::new(Ruled::new(options))));
+        return Ok(Self::RuleStore(Box::new(RuleStore::new(options))));
         #[cfg(not(feature = "rules"))]
-        Err(KindName::Ruled.lacks_feature())
+        Err(KindName::RuleStore.lacks_feature())
     }
 
     /// Initialises a new log with the configured kind.
@@ -134,7 +134,7 @@ impl Kind {
             #[cfg(feature = "replicated")]
             (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
             #[cfg(feature = "rules")]
-            (Self::Ruled(own), Self::Ruled(mut read)) => own.take_up_log(&mut read),
+            (Self::RuleStore(own), Self::RuleStore(mut read)) => own.take_up_log(&mut read),
             (_, read) => *self = read,
         }
     }
@@ -146,7 +146,9 @@ impl Kind {
             #[cfg(feature = "replicated")]
             Self::Replicated(own) => KindImage::Replicated(Box::new(own.replica.image())),
             #[cfg(feature = "rules")]
-            Self::Ruled(own) => KindImage::Ruled(own.options().clone(), own.progress().cloned()),
+            Self::RuleStore(own) => {
+                KindImage::RuleStore(own.options().clone(), own.progress().cloned())
+            }
             Self::Mirror(own) => {
                 let (options, mirrored) = own.image();
                 KindImage::Mirror(options, mirrored)
@@ -183,7 +185,7 @@ impl Replay for Kind {
                 Ok(None)
             }
             #[cfg(feature = "rules")]
-            Record::RulesRead(progress) if let Self::Ruled(own) = self => {
+            Record::RulesRead(progress) if let Self::RuleStore(own) = self => {
                 own.set_progress(progress);
                 Ok(None)
             }

@@ -26,7 +26,7 @@ use crate::kinds::strong::rights::Rights;
 
 /// Bytes of records at which a commit group of a strong store is full. A larger group would delay the leader's
 /// heartbeats.
-pub(crate) const STRONG_TICKET_BYTES_MAX: usize = 1 << 20;
+pub(crate) const STRONG_GROUP_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Strong {
@@ -118,12 +118,12 @@ impl Strong {
         Ok((ordered, decided))
     }
 
-    pub(crate) fn note_judged(&mut self, ticket: u64, write: MsgId) {
-        self.uncommitted.push_back((ticket, write));
+    pub(crate) fn note_validated(&mut self, commit_group: u64, write: MsgId) {
+        self.uncommitted.push_back((commit_group, write));
     }
 
-    pub(crate) fn note_committed(&mut self, ticket: u64) {
-        let is_committed = |(own, _): &mut (u64, MsgId)| *own <= ticket;
+    pub(crate) fn note_committed(&mut self, commit_group: u64) {
+        let is_committed = |(own, _): &mut (u64, MsgId)| *own <= commit_group;
         while self.uncommitted.pop_front_if(is_committed).is_some() {}
     }
 
@@ -132,7 +132,7 @@ impl Strong {
     pub(crate) fn first_uncommitted(&self) -> u64 {
         self.uncommitted
             .front()
-            .map_or(u64::MAX, |(ticket, _)| *ticket)
+            .map_or(u64::MAX, |(commit_group, _)| *commit_group)
     }
 
     /// Removes the counters and answers of the uncommitted writes from a table of sessions.

@@ -6,8 +6,8 @@ use dhlrs_bag::{Edit, GuardedEdit, Label, MsgId};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_store_core::request::Caller;
-use dhlrs_store_core::write::apply::Judged;
-use dhlrs_store_core::write::commit::log_judged;
+use dhlrs_store_core::write::apply::Validated;
+use dhlrs_store_core::write::commit::log_validated;
 use dhlrs_store_outlets::{
     Obstacles, Source, archived, find_obstacles, may_be_moved, record_of, unmovable, with_moves,
 };
@@ -63,11 +63,11 @@ pub(crate) fn execute_request(
         message.edits.retain(|_| verdicts.next() != Some(true));
     }
     if let Some(refusal) = refused.values().next().filter(|_| message.edits.is_empty()) {
-        let judged = Judged::refused(refusal.clone(), session);
-        for record in judged.records.into_iter().flatten() {
-            log_judged(writer.state, record);
+        let validated = Validated::refused(refusal.clone(), session);
+        for record in validated.records.into_iter().flatten() {
+            log_validated(writer.state, record);
         }
-        return judged.result;
+        return validated.result;
     }
     let answer = writer.execute_rest(now, caller, &message, session, Vec::from_iter(refused));
     with_moves(&writer.state.head, intent, answer)

@@ -23,7 +23,7 @@ pub(crate) fn footprint(state: &State, serving: &Serving, kind: &Kind) -> Footpr
         #[cfg(feature = "replicated")]
         Kind::Replicated(own) => own.footprint(state),
         #[cfg(feature = "rules")]
-        Kind::Ruled(own) => own.footprint(state),
+        Kind::RuleStore(own) => own.footprint(state),
     };
     Footprint {
         reserve_bytes: own.reserve_bytes,

@@ -53,7 +53,7 @@ impl Checkpointer<'_> {
     fn open_group_if_wanted(&mut self) {
         if self.state.checkpoint.is_wanted
             && checkpoint_is_due(self.state, self.kind)
-            && !self.state.tickets.has_records()
+            && !self.state.commit_groups.has_records()
         {
             self.state.log(&Record::Materialised(Vec::new()));
         }
@@ -74,7 +74,7 @@ impl Checkpointer<'_> {
     /// Completes an image whose commit group has just been published, and hands it to the driver.
     pub(crate) fn write_checkpoint(
         &mut self,
-        ticket: u64,
+        commit_group: u64,
         mut image: Box<Image>,
         out: &mut Outputs,
     ) {
@@ -100,7 +100,10 @@ impl Checkpointer<'_> {
             checkpoint.note_partial();
         }
         checkpoint.image_bytes = image.encoded_bytes.clone();
-        out.push(Output::Checkpoint { ticket, image });
+        out.push(Output::Checkpoint {
+            commit_group,
+            image,
+        });
     }
 
     /// Whether a backlog, or the rules of another store, would miss changes if the store started at this revision.
@@ -126,7 +129,7 @@ impl Checkpointer<'_> {
                 || slowest().is_some_and(|slowest| slowest < newest)
         };
         // A power cut must not roll back the cursors that allowed the log to be pruned.
-        if self.state.tickets.unsynced.is_none() && self.state.checkpoint.prune(is_needed) {
+        if self.state.commit_groups.unsynced.is_none() && self.state.checkpoint.prune(is_needed) {
             out.push(Output::Prune);
         }
     }

@@ -20,7 +20,7 @@ pub(crate) fn require_kind_with_checks(
     let is = |name| kind.is_or_becomes(state, setup, name);
     let why = if is(KindName::Replicated) {
         "a replicated store cannot have checks: replicas write offline, and two valid writes can merge into an invalid record. Use an owned or a strong store, or report such records with a rule"
-    } else if is(KindName::Ruled) || is(KindName::Mirror) {
+    } else if is(KindName::RuleStore) || is(KindName::Mirror) {
         "this store is derived from other stores, and cannot have checks: give them to the source store"
     } else {
         return Ok(());

@@ -1,8 +1,8 @@
 //! Log: the third step. Seals the open commit group, and hands it to the disk or to the Raft group.
 
 use dhlrs_clock::Time;
+use dhlrs_store_core::durable::commit_group::{Batch, Step};
 use dhlrs_store_core::durable::entry::pack;
-use dhlrs_store_core::durable::ticket::{Batch, Step};
 use dhlrs_store_core::port::strong::{Role, StrongOutput};
 use dhlrs_store_core::port::{Output, Outputs};
 use dhlrs_store_core::state::State;
@@ -24,7 +24,7 @@ pub(crate) fn go_on(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
         hand_over_locks(writer, now, out);
         writer.follow_rules(now, out);
         if let Some(standing) = writer.kind.standing() {
-            writer.state.tickets.note_standing(standing);
+            writer.state.commit_groups.note_standing(standing);
         }
         writer.checkpointer().note_compaction();
         let due = checkpoint_is_due(writer.state, writer.kind);
@@ -40,18 +40,18 @@ pub(crate) fn go_on(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
         let State {
             config,
             head,
-            tickets,
+            commit_groups,
             checkpoint,
             ..
         } = &mut *writer.state;
         let forwards = &mut writer.serving.forwards;
-        let image = |untold: &[Batch]| {
+        let image = |unnotified: &[Batch]| {
             due.then(|| {
-                let cursors = forwards.cursors_for_image(head, untold);
+                let cursors = forwards.cursors_for_image(head, unnotified);
                 Box::new(head.image(cursors.forwards, cursors.topics, writer.kind.image()))
             })
         };
-        match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
+        match commit_groups.seal(|| (head.bag.snapshot(), head.revision), image) {
             None => return show_without_revision(writer, out),
             Some(Step::Persist { records, .. })
                 if let Some(strong) = writer.kind.strong_mut()
@@ -64,7 +64,7 @@ pub(crate) fn go_on(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
                 });
             }
             Some(Step::Persist {
-                ticket,
+                commit_group,
                 records,
                 syncs,
             }) => {
@@ -76,9 +76,9 @@ pub(crate) fn go_on(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
                         .under_way
                         .is_some_and(|attempt| attempt.is_routine);
                 checkpoint.note_logged(records.iter().map(Vec::len).sum());
-                forwards.note_sealed(ticket, head);
+                forwards.note_sealed(commit_group, head);
                 out.push(Output::Persist {
-                    ticket,
+                    commit_group,
                     records,
                     syncs,
                     attributions: take_attributions(writer.state, writer.kind, is_routine),

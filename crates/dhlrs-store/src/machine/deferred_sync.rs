@@ -11,33 +11,36 @@ use crate::kinds::Kind;
 
 /// Returns the monotonic time in ms at which the next sync is due. `None`: no sync is waiting to begin.
 pub(crate) fn next_sync_ms(state: &State) -> Option<u64> {
-    state.tickets.sync_due_ms().filter(|_| state.is_open())
+    state
+        .commit_groups
+        .sync_due_ms()
+        .filter(|_| state.is_open())
 }
 
 pub(crate) fn sync_if_due(state: &mut State, now: Time) {
     if next_sync_ms(state).is_none_or(|due_ms| due_ms > now.monotonic_ms) {
         return;
     }
-    state.tickets.require_sync();
+    state.commit_groups.require_sync();
     // Only a commit group with a record goes to the disk.
-    if !state.tickets.has_records() {
+    if !state.commit_groups.has_records() {
         state.log(&Record::Materialised(Vec::new()));
     }
 }
 
 /// Records how a commit group reaches the disk. Call it before the group is released.
 pub(crate) fn note_durability(state: &mut State, now: Time, durability: Durability) {
-    let (tickets, published) = (&mut state.tickets, &state.published);
+    let (commit_groups, published) = (&mut state.commit_groups, &state.published);
     match durability {
-        Durability::Deferred if tickets.unsynced.is_none() => {
-            tickets.unsynced = Some(Unsynced {
-                after_ticket: tickets.released(),
+        Durability::Deferred if commit_groups.unsynced.is_none() => {
+            commit_groups.unsynced = Some(Unsynced {
+                after_group: commit_groups.released(),
                 after_revision: published.revision,
                 after_tree: published.tree.clone(),
                 since_ms: now.monotonic_ms,
             });
         }
-        Durability::Synced => tickets.unsynced = None,
+        Durability::Synced => commit_groups.unsynced = None,
         Durability::Deferred | Durability::Needless => {}
     }
 }

@@ -14,7 +14,7 @@ use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::checks::CheckedWriter;
 use dhlrs_store_core::state::deadlines::Sweep;
 use dhlrs_store_core::state::head::Head;
-use dhlrs_store_core::write::commit::log_judged;
+use dhlrs_store_core::write::commit::log_validated;
 use dhlrs_store_core::write::expiry::missing;
 use dhlrs_wire::{Answer, MESSAGE_BYTES_MAX, Reply};
 
@@ -110,8 +110,8 @@ pub(crate) fn next_expiry_ms(state: &State, kind: &Kind) -> Option<u64> {
     let deadlines = &state.head.deadlines;
     let first_ms = deadlines.next_due_ms()?;
     let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
-    let judges = kind.role().is_none() || kind.lead().is_some();
-    (judges && state.is_open() && !state.tickets.is_full()).then_some(due_ms)
+    let validates = kind.role().is_none() || kind.lead().is_some();
+    (validates && state.is_open() && !state.commit_groups.is_full()).then_some(due_ms)
 }
 
 pub(crate) fn remove_expired(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
@@ -119,13 +119,13 @@ pub(crate) fn remove_expired(writer: &mut Writer<'_>, now: Time, out: &mut Outpu
         return;
     }
     correct_dates(writer.state, writer.kind, out);
-    let ticket = writer.state.tickets.number();
+    let commit_group = writer.state.commit_groups.number();
     let Head { bag, deadlines, .. } = &mut writer.state.head;
     // A process gives up its session before the timeout, so a grace period would only delay the next holder.
     let has_grace = |id| !bag.node_by_id(id).is_some_and(is_session);
     let mut expired_claims = BTreeMap::new();
     let mut edits = Vec::new();
-    for (id, deadline) in deadlines.take_due(TICK_REMOVALS_MAX, ticket, has_grace) {
+    for (id, deadline) in deadlines.take_due(TICK_REMOVALS_MAX, commit_group, has_grace) {
         let Some(mut node) = bag.node_by_id(id) else {
             continue;
         };
@@ -163,7 +163,7 @@ fn correct_dates(state: &mut State, kind: &Kind, out: &mut Outputs) {
     // a member that restarts.
     let only_to_later = kind.strong().is_some();
     if let Some(record) = deadlines.correct_dates(TICK_DATES_MAX, only_to_later) {
-        log_judged(state, Record::Deadlines(record));
+        log_validated(state, Record::Deadlines(record));
     }
 }
 

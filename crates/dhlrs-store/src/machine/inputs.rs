@@ -71,8 +71,8 @@ pub(crate) fn take(
                 .watches
                 .credit(writer.state, id, changes, out)
         }
-        Input::Durable { ticket } => {
-            if let Some(sealed) = writer.state.tickets.durable(ticket) {
+        Input::Durable { commit_group } => {
+            if let Some(sealed) = writer.state.commit_groups.durable(commit_group) {
                 release(writer, now, sealed, out);
             }
         }
@@ -87,17 +87,21 @@ pub(crate) fn take(
             writer
                 .state
                 .checkpoint
-                .finish(is_written, &mut writer.state.tickets);
+                .finish(is_written, &mut writer.state.commit_groups);
             writer.checkpointer().prune_if_possible(out);
         }
         Input::Resolved { flight, result } => writer.resolving().resolved(now, flight, result, out),
-        Input::ErrandDone { errand, result }
-            if writer.serving.forwards.errands.contains_key(&errand) =>
+        Input::OutgoingAnswered { outgoing, result }
+            if writer
+                .serving
+                .forwards
+                .outgoing_requests
+                .contains_key(&outgoing) =>
         {
-            writer.forwarding().errand_done(errand, result, out);
+            writer.forwarding().outgoing_answered(outgoing, result, out);
         }
-        Input::ErrandDone { errand, result } => {
-            writer.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
+        Input::OutgoingAnswered { outgoing, result } => {
+            writer.with_kind(|kind, cx| kind.outgoing_answered(cx, now, outgoing, result, out));
         }
         Input::Gossip(gossip) => take_gossip(writer, now, gossip, out),
         Input::Source(source) => writer.kind.source(now, *source, writer.state.is_open()),
@@ -151,7 +155,7 @@ pub(crate) fn take(
             }
         }
         Input::Strong(input) => take_strong(writer, now, input, out),
-        Input::Called { errand, outcome } => writer.kind.called(errand, outcome),
+        Input::Called { outgoing, outcome } => writer.kind.called(outgoing, outcome),
         Input::Tick if writer.state.checkpoint.is_stopping => {}
         Input::Tick => {
             writer.serving.tick(writer.state, now, out);

@@ -44,13 +44,13 @@ pub(crate) fn ask_for_lock(writer: &mut Writer<'_>, now: Time, ask: Ask, out: &m
         },
         Err(refusal) => Err(refusal),
     };
-    writer.state.tickets.answer(ask.id, result);
+    writer.state.commit_groups.answer(ask.id, result);
 }
 
 /// Answers the open requests whose turn has come or whose time is up, if the open commit group has room. So a
 /// grant shares the commit group of the write that has freed the lock.
 pub(crate) fn hand_over_locks(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
-    if writer.serving.locks.is_empty() || writer.state.tickets.is_full() {
+    if writer.serving.locks.is_empty() || writer.state.commit_groups.is_full() {
         return;
     }
     if let Some(refusal) = lock_outage(writer.state, writer.kind) {
@@ -65,9 +65,12 @@ pub(crate) fn hand_over_locks(writer: &mut Writer<'_>, now: Time, out: &mut Outp
         match woken {
             Woken::Holds(ask) => {
                 let result = grant(writer, now, &ask, out);
-                writer.state.tickets.answer(ask.id, result);
+                writer.state.commit_groups.answer(ask.id, result);
             }
-            Woken::Waits(ask) => writer.state.tickets.answer(ask.id, Err(ask.request.busy())),
+            Woken::Waits(ask) => writer
+                .state
+                .commit_groups
+                .answer(ask.id, Err(ask.request.busy())),
             Woken::Cancelled(ask) => {
                 if claim_left_ms(&writer.state.head, &ask.request) > Some(RETURN_MS_MAX) {
                     // If this write fails, the claim only expires later.
@@ -160,7 +163,7 @@ fn keep_in_queue(
 /// Gives the first claim its full TTL. Each grant logs a record, so a deposed leader cannot answer.
 fn grant(writer: &mut Writer<'_>, now: Time, ask: &Ask, out: &mut Outputs) -> Answer {
     let mut reply = write_claim(writer, now, ask, ask.request.ttl_ms, out)?;
-    writer.state.tickets.require_sync();
+    writer.state.commit_groups.require_sync();
     let claim = writer.state.head.bag.stored_node(&ask.request.holder()?);
     if let (Reply::Written(written), Some(claim)) = (&mut reply, claim) {
         written.revision.number = claim.revision();

@@ -7,7 +7,7 @@ use dhlrs_bag::{Attributes, Branch, Edit, Name, Value};
 use dhlrs_blob::BlobHash;
 use dhlrs_document::{blob_of, written_hashes};
 use dhlrs_path::{NodeName, Path};
-use dhlrs_store_core::edits::messages::Way;
+use dhlrs_store_core::edits::messages::RowPaths;
 use dhlrs_store_core::request::Caller;
 use dhlrs_store_core::state::State;
 use dhlrs_store_core::state::files::{hash_of, with_descendants};
@@ -87,9 +87,9 @@ pub(crate) fn drop_skipped_files(state: &State, kind: &Kind, caller: &Caller, in
             }
             | Edit::SetAttributes { path, attributes } => drop_unproven(path, attributes),
             Edit::Merge { path, branch } => {
-                let (mut way, mut rows) = (Way::new(path), branch.rows().to_vec());
+                let (mut row_paths, mut rows) = (RowPaths::new(path), branch.rows().to_vec());
                 for row in &mut rows {
-                    if let Some(path) = way.to(row) {
+                    if let Some(path) = row_paths.to(row) {
                         drop_unproven(path, &mut row.attributes);
                     }
                 }
@@ -154,10 +154,10 @@ pub(crate) fn named_blobs(
         return Err(state.unavailable());
     }
     let mut roots = vec![state.published.tree.root()];
-    let unsynced = state.tickets.unsynced.as_ref();
+    let unsynced = state.commit_groups.unsynced.as_ref();
     roots.extend(unsynced.map(|unsynced| unsynced.after_tree.root()));
-    if !state.tickets.is_idle() {
-        roots.extend(state.tickets.tree_in_flight().map(|tree| tree.root()));
+    if !state.commit_groups.is_idle() {
+        roots.extend(state.commit_groups.tree_in_flight().map(|tree| tree.root()));
         roots.push(state.head.bag.root());
     }
     let nodes = roots.into_iter().flat_map(with_descendants);

@@ -3,7 +3,7 @@
 
 use dhlrs_bag::{Meta, MsgId};
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_store_core::durable::ticket::{Batch, Sealed};
+use dhlrs_store_core::durable::commit_group::{Batch, Sealed};
 use dhlrs_store_core::edits::cause::mark_answered;
 use dhlrs_store_core::planted::MirrorFault;
 use dhlrs_store_core::port::{Output, Outputs, Revised};
@@ -18,17 +18,24 @@ use crate::machine::writing::Writer;
 
 pub(crate) fn release(writer: &mut Writer<'_>, now: Time, sealed: Sealed, out: &mut Outputs) {
     let Sealed {
-        ticket,
+        commit_group,
         tree,
         revision,
         image,
     } = sealed;
-    note_durability(writer.state, now, ticket.durability);
-    writer.state.tickets.note_released(ticket.number);
-    writer.state.head.deadlines.note_released(ticket.number);
+    note_durability(writer.state, now, commit_group.durability);
+    writer
+        .state
+        .commit_groups
+        .note_released(commit_group.number);
+    writer
+        .state
+        .head
+        .deadlines
+        .note_released(commit_group.number);
     writer.serving.searches.follow(
         [&writer.state.published.tree, &tree],
-        ticket.batches.iter().map(|batch| &*batch.changes),
+        commit_group.batches.iter().map(|batch| &*batch.changes),
         out,
     );
     writer.state.published.tree = tree.clone();
@@ -36,7 +43,9 @@ pub(crate) fn release(writer: &mut Writer<'_>, now: Time, sealed: Sealed, out: &
     writer.state.emitted.note_durable(revision);
     let revision_now = writer.state.revision();
     let was_complete = writer.kind.is_complete(writer.state);
-    writer.state.published.standing = ticket.standing.unwrap_or(writer.state.published.standing);
+    writer.state.published.standing = commit_group
+        .standing
+        .unwrap_or(writer.state.published.standing);
     let is_mirror = writer.kind.mirror().is_some();
     if !is_mirror || writer.kind.is_complete(writer.state) {
         out.push(Output::Published {
@@ -44,13 +53,13 @@ pub(crate) fn release(writer: &mut Writer<'_>, now: Time, sealed: Sealed, out: &
             revision: revision_now,
         });
     }
-    for (id, result) in ticket.answers {
+    for (id, result) in commit_group.answers {
         out.push(Output::Answer { id, result });
     }
     let mut revised = writer
         .serving
         .readers
-        .revised(&writer.state.config.name, &ticket.batches);
+        .revised(&writer.state.config.name, &commit_group.batches);
     // Rules process a whole answer from the mirror's source as one step.
     if is_mirror && (revised.len() > 1 || !was_complete) && !MirrorFault::HalfAnAnswer.is_planted()
     {
@@ -58,9 +67,9 @@ pub(crate) fn release(writer: &mut Writer<'_>, now: Time, sealed: Sealed, out: &
         let restore = revised.pop().filter(Revised::is_restore);
         revised = Vec::from_iter(restore);
     }
-    let changes = ticket.batches.iter().map(|batch| &*batch.changes);
+    let changes = commit_group.batches.iter().map(|batch| &*batch.changes);
     let questions = writer.serving.questions.touched_by(changes, revision_now);
-    for batch in ticket.batches {
+    for batch in commit_group.batches {
         notify(writer, now, batch, out);
     }
     for (id, question) in questions {
@@ -69,14 +78,14 @@ pub(crate) fn release(writer: &mut Writer<'_>, now: Time, sealed: Sealed, out: &
     show_released(writer, revised, out);
     writer.serving.reads.keep_within_limit();
     writer.forwarding().pump_forwards(out);
-    for (link, bytes) in ticket.sends {
+    for (link, bytes) in commit_group.sends {
         out.push(Output::Gossip { link, bytes });
     }
-    writer.with_kind(|kind, cx| kind.durable(cx, now, ticket.signed, out));
+    writer.with_kind(|kind, cx| kind.durable(cx, now, commit_group.signed, out));
     if let Some(image) = image {
         writer
             .checkpointer()
-            .write_checkpoint(ticket.number, image, out);
+            .write_checkpoint(commit_group.number, image, out);
     }
     writer.checkpointer().prune_if_possible(out);
 }

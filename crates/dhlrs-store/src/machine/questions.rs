@@ -208,12 +208,12 @@ impl Polls<'_> {
                 "is a mirror without a complete copy"
             }
             #[cfg(feature = "rules")]
-            Kind::Ruled(_) if !self.kind.is_complete(self.state) => {
+            Kind::RuleStore(_) if !self.kind.is_complete(self.state) => {
                 "has rules that have not started yet"
             }
             Kind::Strong(_) if !self.kind.is_complete(self.state) => "waits for its first members",
             #[cfg(feature = "rules")]
-            Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
+            Kind::RuleStore(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
             }
             _ => &self.upstreams().why_not_current(now, question)?,
@@ -236,6 +236,6 @@ pub(crate) fn accept_source(state: &mut State, kind: &mut Kind, id: RequestId, o
             let message = "there is nothing to accept: no other store has answered in place of the mirror's source";
             Err(Refusal::new(RefusalKind::Invalid, message))
         };
-        state.tickets.answer(id, result);
+        state.commit_groups.answer(id, result);
     }
 }

@@ -21,7 +21,7 @@ use crate::machine::sources::show;
 use crate::machine::writing::Writer;
 use crate::serving::Serving;
 #[cfg(feature = "rules")]
-use dhlrs_store_rules::Ruled;
+use dhlrs_store_rules::RuleStore;
 
 /// The state of one pass over the log.
 #[derive(Debug, Default)]
@@ -116,12 +116,12 @@ impl Recovery {
                     &serving.triggers,
                 )
             {
-                state.tickets.tell(batch);
+                state.commit_groups.notify(batch);
             }
             // This record begins the next step, so the previous step is complete.
             #[cfg(feature = "rules")]
             if let (Record::RulesRead(next), false) = (&record, state.was_open)
-                && let Some(progress) = kind.rules().and_then(Ruled::progress)
+                && let Some(progress) = kind.rules().and_then(RuleStore::progress)
                 && serving.readers.may_be_read
             {
                 let readers = &mut serving.readers;
@@ -154,7 +154,7 @@ impl Recovery {
                 state.checkpoint.schedule.changes_since += batch.changes.list.len();
                 serving.refill(head, batch);
             } else if is_unpublished(batch.changes.meta.revision) {
-                state.tickets.tell(batch);
+                state.commit_groups.notify(batch);
             }
         }
         Ok(())
@@ -200,8 +200,8 @@ impl Recovery {
         }
         // The driver has synced every record that it has read. The records written while opening are synced immediately
         // too.
-        writer.state.tickets.unsynced = None;
-        writer.state.tickets.require_sync();
+        writer.state.commit_groups.unsynced = None;
+        writer.state.commit_groups.require_sync();
         let (state, serving) = (&mut *writer.state, &mut *writer.serving);
         if first_time {
             serving.derivations.show_all(&mut state.head.bag);
@@ -223,7 +223,7 @@ impl Recovery {
                 && let Some(batch) =
                     derive_again(head, published, &mut serving.derivations, &serving.triggers)
             {
-                state.tickets.tell(batch);
+                state.commit_groups.notify(batch);
             }
         }
         writer.with_kind(|kind, cx| kind.opened(cx, now, out));
@@ -249,7 +249,7 @@ impl Recovery {
         };
         let why = error.to_string();
         state.phase = Phase::Fenced { why };
-        state.tickets.fail();
+        state.commit_groups.fail();
         if !state.was_open {
             serving.readers.backlog = Backlog::default();
             serving.readers.states.drop_unpublished(0);

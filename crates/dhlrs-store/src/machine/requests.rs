@@ -123,14 +123,14 @@ pub(crate) fn take_request(
         Request::TimeToLive { .. } | Request::ExpiringPaths { .. }
             if !state.takes_more(id, out) => {}
         Request::TimeToLive { path } => state
-            .tickets
+            .commit_groups
             .answer(id, time_to_live(&state.head, now, &path)),
         Request::ExpiringPaths {
             path,
             only_held,
             after,
         } => state
-            .tickets
+            .commit_groups
             .answer(id, Ok(expiring_paths(&state.head, &path, only_held, after))),
         Request::Watch(watch) => {
             serving
@@ -211,8 +211,10 @@ pub(crate) fn take_request(
         Request::Drafts(drafts) => ask_kind(writer, KindRequest::Drafts(drafts), out),
         Request::History(history) => ask_kind(writer, KindRequest::History(history), out),
         Request::Control(control) => ask_kind(writer, KindRequest::Control(control), out),
-        Request::MarkCheckpoint { mark, piece } => {
-            ask_kind(writer, KindRequest::MarkCheckpoint { mark, piece }, out)
-        }
+        Request::CompactionCheckpoint { mark, piece } => ask_kind(
+            writer,
+            KindRequest::CompactionCheckpoint { mark, piece },
+            out,
+        ),
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn ask_rights(
         Err(Refusal::new(RefusalKind::PreconditionFailed, message))
     } else if state.head.rights.has_room_for(&change) {
         state.log_and_replay(Record::Rights(*change));
-        strong.rights.proposed_in = state.tickets.number();
+        strong.rights.proposed_in = state.commit_groups.number();
         Ok(Reply::RightsVersion(state.head.rights.version))
     } else {
         let message = format!(
@@ -47,7 +47,7 @@ pub(crate) fn ask_rights(
         );
         Err(Refusal::new(RefusalKind::TooLarge, message))
     };
-    state.tickets.answer(id, result);
+    state.commit_groups.answer(id, result);
 }
 
 /// Begins to confirm the rights with a new leader, because this member may have missed changes.

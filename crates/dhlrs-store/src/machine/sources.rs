@@ -35,7 +35,7 @@ pub(crate) fn source(state: &State, serving: &Serving, kind: &Kind) -> Option<So
             .then(|| states.published(published.revision).cloned().collect()),
         is_replicated: match kind {
             #[cfg(feature = "rules")]
-            Kind::Ruled(own) => own.reads_replicas(),
+            Kind::RuleStore(own) => own.reads_replicas(),
             kind => matches!(kind.name(), KindName::Replicated | KindName::Strong),
         },
         revised: serving.readers.backlog.to_vec(),
@@ -46,8 +46,8 @@ pub(crate) fn source(state: &State, serving: &Serving, kind: &Kind) -> Option<So
 /// Notifies the rules that the other stores of the process have changed.
 pub(crate) fn note_process(serving: &Serving, kind: &mut Kind) {
     #[cfg(feature = "rules")]
-    if let Kind::Ruled(ruled) = &mut *kind {
-        ruled.note_process(&serving.readers);
+    if let Kind::RuleStore(rule_store) = &mut *kind {
+        rule_store.note_process(&serving.readers);
     }
 }
 

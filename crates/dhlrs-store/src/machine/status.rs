@@ -23,7 +23,7 @@ pub(crate) fn problems(
         #[cfg(feature = "replicated")]
         (Phase::Open, Kind::Replicated(replicated)) => replicated.problems(state),
         #[cfg(feature = "rules")]
-        (Phase::Open, Kind::Ruled(ruled)) => ruled.problems(state, now),
+        (Phase::Open, Kind::RuleStore(rule_store)) => rule_store.problems(state, now),
         (Phase::Open, Kind::Mirror(mirror)) => Vec::from_iter(mirror.problem(state, now)),
     };
     let member = kind.strong().and_then(|strong| strong.report.as_ref());
@@ -69,7 +69,7 @@ pub(crate) fn status(state: &State, serving: &Serving, kind: &Kind) -> StoreStat
             Phase::Opening => "opening".to_owned(),
             Phase::Open if let Some(strong) = kind.strong() => strong.state.clone(),
             Phase::Open if let Some(mirror) = kind.mirror() => mirror.state(state),
-            Phase::Open if let Some(ms) = state.tickets.sync_within_ms => {
+            Phase::Open if let Some(ms) = state.commit_groups.sync_within_ms => {
                 let within = Duration::from_millis(ms);
                 format!("open: acknowledges up to {within:?} before the sync")
             }

@@ -233,15 +233,15 @@ fn roll_back_to(writer: &mut Writer<'_>, now: Time, role: Role, out: &mut Output
     strong.rights.proposed_in = 0;
     state.head.deadlines.take_back();
     state.head.deadlines.sweep = Sweep::Done;
-    if !state.tickets.has_records() {
+    if !state.commit_groups.has_records() {
         return;
     }
-    let untold = state.tickets.untold();
-    let mut changes = untold.flat_map(|batch| &batch.changes.list);
+    let unnotified = state.commit_groups.unnotified();
+    let mut changes = unnotified.flat_map(|batch| &batch.changes.list);
     let has_other_overlays =
         changes.any(is_of_overlays) || serving.derivations.paths().next().is_some();
     drop(changes);
-    state.give_up_tickets(&Strong::not_leading(state), out);
+    state.give_up_commit_groups(&Strong::not_leading(state), out);
     strong.take_back_from(&mut state.head.sessions);
     state.head.keys.take_back(strong.first_uncommitted());
     strong.note_committed(u64::MAX);
@@ -266,19 +266,21 @@ fn show_overlays_anew(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
     serving.searches.expect_new_tree();
     let derivations = &mut serving.derivations;
     if let Some(batch) = derive_again(head, published, derivations, &serving.triggers) {
-        state.tickets.tell(batch);
+        state.commit_groups.notify(batch);
     }
 }
 
 /// Releases the commit group in flight, which is committed.
 fn release_own(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
-    let (Some(sealed), Some(strong)) = (writer.state.tickets.committed(), writer.kind.strong_mut())
-    else {
+    let (Some(sealed), Some(strong)) = (
+        writer.state.commit_groups.committed(),
+        writer.kind.strong_mut(),
+    ) else {
         let what = "a commit group was committed without being proposed";
         return Err(StoreError::new(StoreErrorKind::Corrupt, what));
     };
-    strong.note_committed(sealed.ticket.number);
-    if strong.rights.proposed_in <= sealed.ticket.number {
+    strong.note_committed(sealed.commit_group.number);
+    if strong.rights.proposed_in <= sealed.commit_group.number {
         strong.rights.commit(&writer.state.head.rights, out);
     }
     let proposed = std::mem::take(&mut strong.proposed_cursors);
@@ -321,7 +323,7 @@ fn replay(
             .committer()
             .commit(head, kind, &state.config, record)?
         {
-            state.tickets.tell(batch);
+            state.commit_groups.notify(batch);
         }
     }
     serving.forwards.note_replayed(&state.head);
@@ -392,7 +394,7 @@ fn publish_head(writer: &mut Writer<'_>, now: Time, out: &mut Outputs) {
         strong.rights.commit(&writer.state.head.rights, out);
     }
     let head = &writer.state.head;
-    let sealed = (writer.state.tickets).seal_unlogged(head.bag.snapshot(), head.revision);
+    let sealed = (writer.state.commit_groups).seal_unlogged(head.bag.snapshot(), head.revision);
     release(writer, now, sealed, out);
 }
 

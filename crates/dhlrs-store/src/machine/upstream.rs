@@ -63,7 +63,7 @@ impl<'a> Upstreams<'a> {
     pub(crate) fn up_to_date_at(&self, path: &Path<'_>) -> Option<UpToDate> {
         match self.kind {
             #[cfg(feature = "rules")]
-            Kind::Ruled(_) => self
+            Kind::RuleStore(_) => self
                 .sources_of(path)
                 .filter_map(|source| source.up_to_date)
                 .min(),
@@ -103,7 +103,7 @@ impl<'a> Upstreams<'a> {
             )
             .map(str::to_owned),
             #[cfg(feature = "rules")]
-            Kind::Ruled(_) => {
+            Kind::RuleStore(_) => {
                 let Some(basis) = self.published_basis() else {
                     return Some("has rules that have not started yet".to_owned());
                 };

@@ -11,8 +11,8 @@ use dhlrs_store_core::port::{Output, Outputs};
 use dhlrs_store_core::request::{Caller, RequestId};
 use dhlrs_store_core::serving::resolve::Resolving;
 use dhlrs_store_core::state::State;
-use dhlrs_store_core::write::apply::{Decided, Judged};
-use dhlrs_store_core::write::commit::log_judged;
+use dhlrs_store_core::write::apply::{Decided, Validated};
+use dhlrs_store_core::write::commit::log_validated;
 use dhlrs_store_core::write::guard::Guards;
 use dhlrs_store_core::write::idempotency::Keyed;
 use dhlrs_store_core::write::intent::{
@@ -95,23 +95,23 @@ impl Writer<'_> {
         match admit(&self.state.head, caller, intent) {
             // A strong store requires a session. Without a session, a refusal is not logged, so no quorum would confirm
             // the refusal.
-            Admission::Judge { session: None } if self.kind.strong().is_some() => {
-                self.state.tickets.answer(id, Err(unknown_session()));
+            Admission::Validate { session: None } if self.kind.strong().is_some() => {
+                self.state.commit_groups.answer(id, Err(unknown_session()));
             }
-            Admission::Judge { .. }
+            Admission::Validate { .. }
                 if let Some(refusal) = forward_obstacle(self.state, self.kind, intent) =>
             {
-                self.state.tickets.answer(id, Err(refusal));
+                self.state.commit_groups.answer(id, Err(refusal));
             }
-            Admission::Judge { .. }
+            Admission::Validate { .. }
                 if let Some(keyed) = Keyed::of(now, &intent.extras)
                     && let Some(refusal) = keyed.obstacle(&self.state.head) =>
             {
-                self.state.tickets.answer(id, Err(refusal));
+                self.state.commit_groups.answer(id, Err(refusal));
             }
-            Admission::Judge { session } => {
+            Admission::Validate { session } => {
                 if let (Some(own), Some(write)) = (self.kind.strong_mut(), session) {
-                    own.note_judged(self.state.tickets.number(), write);
+                    own.note_validated(self.state.commit_groups.number(), write);
                 }
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
@@ -126,18 +126,23 @@ impl Writer<'_> {
                     out,
                 );
                 if requires_sync(intent, &result) {
-                    self.state.tickets.require_sync();
+                    self.state.commit_groups.require_sync();
                 }
                 self.resolving().reset_missing(out);
-                self.state.tickets.answer(id, result);
+                self.state.commit_groups.answer(id, result);
             }
-            Admission::Answered { ticket, result } => {
+            Admission::Answered {
+                commit_group,
+                result,
+            } => {
                 // The rest of the request may be new.
                 self.serving
                     .forwarding(self.state)
                     .note_forwarded(caller, intent);
                 let result = with_moves(&self.state.head, intent, result);
-                self.state.tickets.answer_with(ticket, id, result);
+                self.state
+                    .commit_groups
+                    .answer_with(commit_group, id, result);
             }
             // The messages behind one that waits for room get its reason, which their sender shows in its status.
             Admission::Refused(refusal)
@@ -145,10 +150,10 @@ impl Writer<'_> {
                     && let Some(full) = forward_obstacle(self.state, self.kind, intent) =>
             {
                 self.state
-                    .tickets
+                    .commit_groups
                     .answer(id, Err(Refusal::new(refusal.kind(), full.message())));
             }
-            Admission::Refused(refusal) => self.state.tickets.answer(id, Err(refusal)),
+            Admission::Refused(refusal) => self.state.commit_groups.answer(id, Err(refusal)),
         }
     }
 
@@ -177,54 +182,54 @@ impl Writer<'_> {
             .committer()
             .tree_before(&self.state.head, intent.reason.as_deref());
         let keyed = Keyed::of(now, &intent.extras);
-        let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
-            Some(answer) => Judged::without_effect(answer, session),
-            None => match self.judge(now, caller, intent, session) {
+        let mut validated = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
+            Some(answer) => Validated::without_effect(answer, session),
+            None => match self.validate(now, caller, intent, session) {
                 Ok(mut decided) => {
                     for (path, refusal) in refused {
                         decided.0.skip(1, vec![refusal]);
                         decided.0.refused.push(path);
                     }
-                    Judged::accepted(&self.state.head, caller, intent, session, keyed, decided)
+                    Validated::accepted(&self.state.head, caller, intent, session, keyed, decided)
                 }
-                Err(refusal) => Judged::refused(refusal, session),
+                Err(refusal) => Validated::refused(refusal, session),
             },
         };
-        self.serving.waiting.resets.append(&mut judged.resets);
-        let makes_revision = matches!(judged.records[0], Some(Record::Change { .. }));
-        if makes_revision || judged.deadlines.is_some() {
+        self.serving.waiting.resets.append(&mut validated.resets);
+        let makes_revision = matches!(validated.records[0], Some(Record::Change { .. }));
+        if makes_revision || validated.deadlines.is_some() {
             self.state.log_writer(now.wall_ms, makes_revision);
         }
-        for record in judged
+        for record in validated
             .records
             .into_iter()
             .flatten()
-            .chain(judged.keyed.map(Record::from))
-            .chain(judged.deadlines)
+            .chain(validated.keyed.map(Record::from))
+            .chain(validated.deadlines)
         {
-            log_judged(self.state, record);
+            log_validated(self.state, record);
         }
-        self.with_kind(|kind, cx| kind.note_signed(cx, now, judged.runs));
-        if let Some((changes, lost)) = judged.changes {
+        self.with_kind(|kind, cx| kind.note_signed(cx, now, validated.runs));
+        if let Some((changes, lost)) = validated.changes {
             self.serving
                 .committer()
                 .notify(self.state, changes, lost, before);
         }
         #[cfg(feature = "replicated")]
-        if !judged.later_removes.is_empty() {
+        if !validated.later_removes.is_empty() {
             let finished = self.with_kind(|kind, cx| match kind {
                 Kind::Replicated(own) => {
-                    own.finish_removal(&mut cx.replica(), now, judged.later_removes)
+                    own.finish_removal(&mut cx.replica(), now, validated.later_removes)
                 }
                 _ => Ok(()),
             });
             finished.map_err(Refusal::with_unknown_outcome)?;
         }
-        judged.result
+        validated.result
     }
 
     /// Validates an intent and, unless it is refused, applies its changes to head's tree.
-    fn judge(
+    fn validate(
         &mut self,
         now: Time,
         caller: &Caller,
@@ -342,7 +347,7 @@ impl Writer<'_> {
 
     /// Orders the writes of triggers while the open commit group has room.
     pub(crate) fn execute_emitted(&mut self, now: Time, out: &mut Outputs) {
-        while !self.state.tickets.is_full()
+        while !self.state.commit_groups.is_full()
             && let Some(emitted) = self.state.emitted.pop()
         {
             let caller = Caller::own(self.state.config.node.clone());
@@ -387,8 +392,8 @@ impl Writer<'_> {
 
     fn note_whole_state(&mut self) {
         #[cfg(feature = "rules")]
-        if let Kind::Ruled(ruled) = &mut *self.kind {
-            ruled.note_whole_state(&self.state.head, &mut self.serving.readers.states);
+        if let Kind::RuleStore(rule_store) = &mut *self.kind {
+            rule_store.note_whole_state(&self.state.head, &mut self.serving.readers.states);
         }
     }
 
@@ -432,7 +437,7 @@ impl Writer<'_> {
                 let what = match self.kind {
                     Kind::Mirror(_) => "a bag node of the source",
                     #[cfg(feature = "rules")]
-                    Kind::Ruled(_) => "a conclusion of the rules",
+                    Kind::RuleStore(_) => "a conclusion of the rules",
                     _ => "the removal of an expired bag node",
                 };
                 out.push(Output::Warning(format!(
@@ -445,7 +450,9 @@ impl Writer<'_> {
     fn set_concluding(&mut self, concludes: bool) {
         match &mut *self.kind {
             #[cfg(feature = "rules")]
-            Kind::Ruled(own) => own.set_concluding(concludes, self.state.tickets.number()),
+            Kind::RuleStore(own) => {
+                own.set_concluding(concludes, self.state.commit_groups.number())
+            }
             Kind::Mirror(own) => own.is_writing = concludes,
             _ => {}
         }

@@ -61,7 +61,7 @@ impl PastBranch {
             wall_ms: state.wall_ms,
             is_replica: state.kind == KindName::Replicated,
             is_strong,
-            follows_others: matches!(state.kind, KindName::Ruled | KindName::Mirror),
+            follows_others: matches!(state.kind, KindName::RuleStore | KindName::Mirror),
             deadlines: rows.iter().filter_map(deadline).collect(),
             counters: tree.image_counters(),
             rows,

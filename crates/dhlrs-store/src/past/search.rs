@@ -315,7 +315,7 @@ impl PastLog {
                     reader.chunk(chunk)
                 }
                 LogPiece::Record(bytes) => reader.record(bytes),
-                LogPiece::Group { records } => reader.ticket(records),
+                LogPiece::Group { records } => reader.commit_group(records),
             };
             taken.map_err(unreadable)?;
             let tree_bytes = match reader.reader {

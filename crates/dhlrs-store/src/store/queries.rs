@@ -40,8 +40,8 @@ impl Store {
         self.state.published.revision > since
             || self
                 .state
-                .tickets
-                .untold()
+                .commit_groups
+                .unnotified()
                 .any(|batch| batch.changes.list.iter().any(concerns))
     }
 
@@ -101,7 +101,7 @@ impl Store {
     /// Whether the store acknowledges writes before their sync.
     #[must_use]
     pub const fn defers_syncs(&self) -> bool {
-        self.state.tickets.sync_within_ms.is_some()
+        self.state.commit_groups.sync_within_ms.is_some()
     }
 
     /// Returns the paths of all derived values, in dependency order.
@@ -235,7 +235,8 @@ impl Store {
     /// Whether changes wait for the disk or for their triggers, so that forwards and peers do not have them yet.
     #[must_use]
     pub fn has_unpublished_changes(&self) -> bool {
-        self.state.is_open() && !(self.state.tickets.is_idle() && self.state.emitted.is_empty())
+        self.state.is_open()
+            && !(self.state.commit_groups.is_idle() && self.state.emitted.is_empty())
     }
 
     /// Returns the published revision, if the watch was sent all its changes up to that revision.

@@ -1,6 +1,6 @@
 //! The calls that only concern a replica.
 
-use dhlrs_store_replica::{OldCopy, ReplicaView};
+use dhlrs_store_replica::{OldReplica, ReplicaView};
 use dhlrs_wire::FeedsStatus;
 
 use crate::kinds::Kind;
@@ -36,9 +36,9 @@ impl Store {
 
     /// Passes an open replica its old replicas, oldest first. The comparison starts as soon as the replica has caught
     /// up with a peer.
-    pub fn return_from(&mut self, old_copies: Vec<OldCopy>) {
+    pub fn rejoin_from(&mut self, old_replicas: Vec<OldReplica>) {
         if let Kind::Replicated(replicated) = &mut self.kind {
-            replicated.return_from(old_copies);
+            replicated.rejoin_from(old_replicas);
         }
     }
 }

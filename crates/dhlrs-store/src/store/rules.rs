@@ -9,7 +9,7 @@ use dhlrs_store_core::config::Config;
 use dhlrs_store_core::error::StoreError;
 use dhlrs_store_core::port::strong::Role;
 use dhlrs_store_core::serving::readers::CatchUp;
-use dhlrs_store_rules::{Ruled, Ruling, Workers};
+use dhlrs_store_rules::{RuleConfig, RuleStore, Workers};
 use dhlrs_wire::Extra;
 
 use crate::kinds::{Kind, Setup};
@@ -22,9 +22,13 @@ impl Store {
     /// # Errors
     ///
     /// The errors of [`new`](Self::new).
-    pub fn ruled(config: Config, resolvers: Resolvers, ruling: Ruling) -> Result<Self, StoreError> {
+    pub fn rule_store(
+        config: Config,
+        resolvers: Resolvers,
+        rule_config: RuleConfig,
+    ) -> Result<Self, StoreError> {
         let mut setup = Setup::default();
-        setup.rules.ruling = Some(ruling);
+        setup.rules.rule_config = Some(rule_config);
         Self::with(config, resolvers, setup)
     }
 
@@ -41,7 +45,7 @@ impl Store {
     pub fn log_rules_progress(&mut self) {
         if self.state.is_open() {
             self.writer().with_kind(|kind, cx| {
-                if let Kind::Ruled(own) = kind {
+                if let Kind::RuleStore(own) = kind {
                     own.log_last_step(&mut cx.rules());
                 }
             });
@@ -61,7 +65,7 @@ impl Store {
 
     /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`].
     pub fn note_catch_up(&mut self, source: &StoreName, catch_up: CatchUp) {
-        if let Kind::Ruled(own) = &mut self.kind {
+        if let Kind::RuleStore(own) = &mut self.kind {
             own.note_catch_up(source, catch_up);
         }
     }
@@ -79,7 +83,7 @@ impl Store {
     /// Whether this process executes the reactions of the store's rules. `None`: the store has no rules.
     #[must_use]
     pub fn takes_workers(&self) -> Option<bool> {
-        self.kind.rules().map(Ruled::reacts)
+        self.kind.rules().map(RuleStore::reacts)
     }
 
     /// Records the workers of a function that the process does not define. The rules act on it at the next input.
@@ -92,8 +96,8 @@ impl Store {
             .rules
             .workers
             .retain(|_, workers| workers.count > 0);
-        if let Kind::Ruled(ruled) = &mut self.kind {
-            ruled.note_workers(&self.setup.rules);
+        if let Kind::RuleStore(rule_store) = &mut self.kind {
+            rule_store.note_workers(&self.setup.rules);
         }
     }
 }

@@ -139,7 +139,7 @@ impl Store {
 
     /// Lets an owned store acknowledge writes up to `within_ms` before their sync.
     pub const fn defer_syncs(&mut self, within_ms: u64) {
-        self.state.tickets.sync_within_ms = Some(within_ms);
+        self.state.commit_groups.sync_within_ms = Some(within_ms);
     }
 
     /// Records that a power loss may have removed unsynced commit groups from the log. Call it before the log is read.

@@ -133,7 +133,7 @@ fn lost_answers_and_restarts_move_nothing_twice() {
     gateway.catch_up();
     gateway.edit(set("now.days.mon.high", -19));
     while gateway.centre.shown("site.days.mon-2.high").is_none() {
-        let mut requests = gateway.errands.iter().map(|(_, request)| request);
+        let mut requests = gateway.outgoing_requests.iter().map(|(_, request)| request);
         gateway.round_trip(requests.any(|request| matches!(request, Request::Write(_))));
         gateway.persist();
         gateway.pass_ms(100);
@@ -367,7 +367,7 @@ fn idle(gateway: &mut Gateway, minutes: u64) -> usize {
     for _ in 0..minutes {
         gateway.centre.pass_ms(MINUTE_MS);
         gateway.pass_ms(MINUTE_MS);
-        requests += gateway.errands.len();
+        requests += gateway.outgoing_requests.len();
         gateway.round_trip(false);
         gateway.persist();
     }

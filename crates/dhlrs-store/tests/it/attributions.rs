@@ -91,7 +91,7 @@ impl Driver {
         let mut spans = Vec::new();
         while let Some(output) = self.outputs.pop() {
             if let Output::Persist {
-                ticket,
+                commit_group,
                 records,
                 attributions,
                 ..
@@ -99,7 +99,7 @@ impl Driver {
             {
                 self.log.extend(records);
                 spans.extend(attributions.spans.iter().map(|span| span.continues));
-                self.step(Input::Durable { ticket });
+                self.step(Input::Durable { commit_group });
             }
         }
         spans

@@ -175,10 +175,12 @@ impl Bench {
         for output in outputs {
             match output {
                 Output::Persist {
-                    ticket, records, ..
+                    commit_group,
+                    records,
+                    ..
                 } => {
                     assert!(self.out.is_none(), "one ticket is out at a time");
-                    self.out = Some((ticket, records));
+                    self.out = Some((commit_group, records));
                 }
                 Output::Checkpoint { image, .. } => {
                     let chunks = image.chunks().map(Result::unwrap).collect();
@@ -187,18 +189,18 @@ impl Bench {
                 }
                 Output::Work(_)
                 | Output::Strong(_)
-                | Output::Errand {
+                | Output::OutgoingRequest {
                     request: Request::Writes(_),
                     ..
                 } if let Some(held) = &mut self.held => held.push(output),
                 Output::Work(work) => results.extend(work.run().map(Input::Worked)),
-                Output::Errand {
-                    errand,
+                Output::OutgoingRequest {
+                    outgoing,
                     request: Request::Writes(_),
                     ..
                 } => {
                     let result = Err(Refusal::new(RefusalKind::TooLarge, "no batches"));
-                    results.push(Input::ErrandDone { errand, result });
+                    results.push(Input::OutgoingAnswered { outgoing, result });
                 }
                 Output::Prolonged(_) => {}
                 other => self.outputs.push(other),
@@ -214,10 +216,10 @@ impl Bench {
 
     /// The ticket that is out reaches the disk.
     pub(crate) fn sync(&mut self) {
-        let (ticket, records) = self.out.take().expect("a ticket is out");
+        let (commit_group, records) = self.out.take().expect("a ticket is out");
         self.disk.extend(records);
         self.syncs += 1;
-        self.handle(Input::Durable { ticket });
+        self.handle(Input::Durable { commit_group });
     }
 
     pub(crate) fn request_of(&mut self, caller: Caller, request: Request) -> RequestId {

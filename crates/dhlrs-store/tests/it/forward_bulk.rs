@@ -1,6 +1,6 @@
 //! Messages of a forward that wait together share a request.
 
-use dhlrs_store::{ErrandId, Input, Output};
+use dhlrs_store::{Input, OutgoingId, Output};
 use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, WriteOutcome};
 
 use crate::bench::{Bench, resolvers};
@@ -18,14 +18,14 @@ fn waiting(values: &[&str]) -> Bench {
 }
 
 /// The shared requests since the last look, with their counters.
-fn shared(bench: &mut Bench) -> Vec<(ErrandId, Vec<u64>)> {
+fn shared(bench: &mut Bench) -> Vec<(OutgoingId, Vec<u64>)> {
     let request = |output| match output {
-        Output::Errand {
-            errand,
+        Output::OutgoingRequest {
+            outgoing,
             request: Request::Writes(intents),
             ..
         } => (
-            errand,
+            outgoing,
             intents.iter().map(|intent| intent.msg_id.counter).collect(),
         ),
         other => panic!("{other:?}"),
@@ -41,15 +41,15 @@ fn alone(bench: &mut Bench) -> Vec<u64> {
 }
 
 fn refuse(bench: &mut Bench, kind: RefusalKind) {
-    let (errand, _) = shared(bench).remove(0);
+    let (outgoing, _) = shared(bench).remove(0);
     let result = Err(Refusal::new(kind, "no"));
-    bench.handle(Input::ErrandDone { errand, result });
+    bench.handle(Input::OutgoingAnswered { outgoing, result });
 }
 
 #[test]
 fn each_message_has_its_own_outcome() {
     let mut bench = waiting(&["a", "b", "c"]);
-    let (errand, counters) = shared(&mut bench).remove(0);
+    let (outgoing, counters) = shared(&mut bench).remove(0);
     assert_eq!(counters, [1, 2, 3]);
     let written = WriteOutcome::at(bench.revision());
     let refused = |kind| Err(Refusal::new(kind, "no"));
@@ -59,7 +59,7 @@ fn each_message_has_its_own_outcome() {
         refused(RefusalKind::Overloaded),
     ];
     let result = Ok(Reply::Outcomes(outcomes));
-    bench.handle(Input::ErrandDone { errand, result });
+    bench.handle(Input::OutgoingAnswered { outgoing, result });
     assert_eq!(bench.store.status().forwards[0].refused, 1);
     bench.pass_ms(100);
     assert_eq!(alone(&mut bench), [3]);
@@ -88,7 +88,7 @@ fn after_a_lost_request_messages_go_alone_until_the_forward_has_caught_up() {
     assert_eq!(again.len(), 2);
     again
         .into_iter()
-        .for_each(|(errand, _)| done(&mut bench, errand));
+        .for_each(|(outgoing, _)| done(&mut bench, outgoing));
     bench.at_once = false;
     (0..3).for_each(|number| bench.set_later("orders.later", number));
     bench.at_once = true;

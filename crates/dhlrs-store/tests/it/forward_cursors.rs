@@ -6,7 +6,8 @@ use dhlrs_wire::RefusalKind;
 
 use crate::bench::{Bench, path, resolvers};
 use crate::forwards::{
-    answer_session, done, edits, errands, fail_and_recover, forwarding, lines, refuse, sent, set_of,
+    answer_session, done, edits, fail_and_recover, forwarding, lines, outgoing_requests, refuse,
+    sent, set_of,
 };
 
 fn narrow() -> Config {
@@ -116,8 +117,8 @@ fn a_huge_revision_is_sent_a_window_of_messages_at_a_time() {
     }
     bench.set("orders.first", 1);
     answer_session(&mut bench, [5; 16]);
-    for (errand, _) in sent(&mut bench) {
-        done(&mut bench, errand);
+    for (outgoing, _) in sent(&mut bench) {
+        done(&mut bench, outgoing);
     }
     let shift = Edit::Move {
         path: path("drafts"),
@@ -127,8 +128,8 @@ fn a_huge_revision_is_sent_a_window_of_messages_at_a_time() {
     bench.write(vec![shift.into()]).unwrap();
     let first = sent(&mut bench);
     assert_eq!(first.len(), 64);
-    for (errand, _) in first.iter().skip(1) {
-        done(&mut bench, *errand);
+    for (outgoing, _) in first.iter().skip(1) {
+        done(&mut bench, *outgoing);
     }
     assert!(
         sent(&mut bench).is_empty(),
@@ -157,7 +158,7 @@ fn a_forward_does_not_go_on_over_a_hole_in_the_history() {
     let state = begun_by_the_newer_checkpoint(&mut bench);
     assert!(state.contains("compacted"), "{state}");
     bench.set("orders.o1", 9);
-    assert!(errands(&mut bench).is_empty());
+    assert!(outgoing_requests(&mut bench).is_empty());
     let is_told = |text: &String| text.contains("compacted");
     assert!(bench.warnings().iter().any(is_told));
     bench.restart_as(narrow(), resolvers());
@@ -173,8 +174,8 @@ fn a_forward_that_had_nothing_to_send_goes_on_from_any_checkpoint() {
     let mut bench = Bench::of(narrow(), resolvers());
     bench.set("orders.o1", 1);
     answer_session(&mut bench, [5; 16]);
-    for (errand, _) in sent(&mut bench) {
-        done(&mut bench, errand);
+    for (outgoing, _) in sent(&mut bench) {
+        done(&mut bench, outgoing);
     }
     bench.pass_ms(2_000);
     for n in 0..10 {
@@ -229,9 +230,9 @@ fn changes_after_a_restored_backup_get_no_counter_that_the_target_has_had() {
             // The target is still away.
             bench.restart_as(forwarding(), resolvers());
         } else {
-            let [(errand, again)] = sent(&mut bench).try_into().unwrap();
+            let [(outgoing, again)] = sent(&mut bench).try_into().unwrap();
             assert_eq!(again.msg_id, first.1.msg_id);
-            done(&mut bench, errand);
+            done(&mut bench, outgoing);
         }
         answer_session(&mut bench, [6; 16]);
         assert_eq!(lines(&sent(&mut bench)), [set_of(1, "set box.o1 3")]);

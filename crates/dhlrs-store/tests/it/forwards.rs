@@ -1,7 +1,7 @@
 //! The messages that a forward sends, with their sessions and counters.
 
 use dhlrs_bag::{Edit, MsgId, SubscriberId};
-use dhlrs_store::{Config, ErrandId, Forward, Input, Output};
+use dhlrs_store::{Config, Forward, Input, OutgoingId, Output};
 use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request, WriteOutcome};
 
 use crate::bench::{Bench, config, intent, local, path, resolvers, set};
@@ -16,14 +16,14 @@ pub(crate) fn forwarding() -> Config {
 }
 
 /// The store's requests to the target since the last call, in order.
-pub(crate) fn errands(bench: &mut Bench) -> Vec<(ErrandId, Request)> {
+pub(crate) fn outgoing_requests(bench: &mut Bench) -> Vec<(OutgoingId, Request)> {
     let mut found = Vec::new();
     let mut rest = Vec::new();
     for output in bench.outputs.drain(..) {
         match output {
-            Output::Errand {
-                errand, request, ..
-            } => found.push((errand, request)),
+            Output::OutgoingRequest {
+                outgoing, request, ..
+            } => found.push((outgoing, request)),
             other => rest.push(other),
         }
     }
@@ -32,26 +32,26 @@ pub(crate) fn errands(bench: &mut Bench) -> Vec<(ErrandId, Request)> {
 }
 
 pub(crate) fn answer_session(bench: &mut Bench, session: [u8; 16]) {
-    let (errand, request) = errands(bench).remove(0);
+    let (outgoing, request) = outgoing_requests(bench).remove(0);
     assert_eq!(request, Request::OpenSession);
-    bench.handle(Input::ErrandDone {
-        errand,
+    bench.handle(Input::OutgoingAnswered {
+        outgoing,
         result: Ok(Reply::Session { session }),
     });
 }
 
-pub(crate) fn sent(bench: &mut Bench) -> Vec<(ErrandId, Intent)> {
-    let intent = |(errand, request)| match request {
-        Request::Write(intent) => (errand, *intent),
+pub(crate) fn sent(bench: &mut Bench) -> Vec<(OutgoingId, Intent)> {
+    let intent = |(outgoing, request)| match request {
+        Request::Write(intent) => (outgoing, *intent),
         other => panic!("{other:?}"),
     };
-    errands(bench).into_iter().map(intent).collect()
+    outgoing_requests(bench).into_iter().map(intent).collect()
 }
 
-pub(crate) fn done(bench: &mut Bench, errand: ErrandId) {
+pub(crate) fn done(bench: &mut Bench, outgoing: OutgoingId) {
     let written = WriteOutcome::at(bench.revision());
-    bench.handle(Input::ErrandDone {
-        errand,
+    bench.handle(Input::OutgoingAnswered {
+        outgoing,
         result: Ok(Reply::Written(written)),
     });
 }
@@ -134,7 +134,7 @@ fn a_forward_begins_where_it_was_first_configured() {
     let mut bench = Bench::logged();
     bench.set("orders.old", 1);
     bench.restart_as(forwarding(), resolvers());
-    assert!(errands(&mut bench).is_empty());
+    assert!(outgoing_requests(&mut bench).is_empty());
     bench.set("orders.new", 2);
     answer_session(&mut bench, [5; 16]);
     assert_eq!(edits(&sent(&mut bench)[0].1), ["set box.new 2"]);
@@ -153,7 +153,7 @@ fn a_forward_that_comes_back_begins_anew_and_not_in_a_log_with_a_hole() {
     assert!(bench.outputs.iter().any(is_told));
     bench.set("orders.missed", 2);
     bench.restart_as(forwarding(), resolvers());
-    assert!(errands(&mut bench).is_empty());
+    assert!(outgoing_requests(&mut bench).is_empty());
     bench.set("orders.new", 3);
     answer_session(&mut bench, [6; 16]);
     let intents = sent(&mut bench);
@@ -249,8 +249,8 @@ fn a_forgotten_session_sends_the_unanswered_again_and_warns() {
     let first = sent(&mut bench);
     done(&mut bench, first[0].0);
     let refusal = dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::UnknownSession, "gone");
-    bench.handle(Input::ErrandDone {
-        errand: first[1].0,
+    bench.handle(Input::OutgoingAnswered {
+        outgoing: first[1].0,
         result: Err(refusal),
     });
     assert!(
@@ -285,7 +285,7 @@ fn more_than_may_wait_stops_the_forward_for_good() {
     assert_eq!(bench.problems(), ["forward_stopped"]);
     bench.restart_as(forwarding(), resolvers());
     bench.set("orders.o1", 99);
-    assert!(errands(&mut bench).is_empty());
+    assert!(outgoing_requests(&mut bench).is_empty());
     assert!(
         bench.store.status().forwards[0]
             .state
@@ -307,15 +307,15 @@ pub(crate) fn fail_and_recover(bench: &mut Bench) {
     bench.recover();
 }
 
-pub(crate) fn lines(sent: &[(ErrandId, Intent)]) -> Vec<(u64, Vec<String>)> {
+pub(crate) fn lines(sent: &[(OutgoingId, Intent)]) -> Vec<(u64, Vec<String>)> {
     sent.iter()
         .map(|(_, intent)| (intent.msg_id.counter, edits(intent)))
         .collect()
 }
 
-pub(crate) fn refuse(bench: &mut Bench, errand: ErrandId, kind: RefusalKind) {
+pub(crate) fn refuse(bench: &mut Bench, outgoing: OutgoingId, kind: RefusalKind) {
     let result = Err(Refusal::new(kind, "no"));
-    bench.handle(Input::ErrandDone { errand, result });
+    bench.handle(Input::OutgoingAnswered { outgoing, result });
 }
 
 #[test]
@@ -343,15 +343,15 @@ fn a_session_that_a_failed_sync_took_away_is_not_counted_in() {
 fn an_answer_that_comes_while_the_log_is_read_again_writes_nothing() {
     let mut bench = Bench::of(forwarding(), resolvers());
     bench.set("orders.o1", 1);
-    let open = errands(&mut bench).remove(0).0;
+    let open = outgoing_requests(&mut bench).remove(0).0;
     bench.at_once = false;
     bench.set_later("a", 1);
     bench.out = None;
     bench.handle(Input::PersistFailed {
         message: "no space left on device".to_owned(),
     });
-    bench.handle(Input::ErrandDone {
-        errand: open,
+    bench.handle(Input::OutgoingAnswered {
+        outgoing: open,
         result: Ok(Reply::Session { session: [5; 16] }),
     });
     assert!(bench.out.is_none(), "a fenced store wants nothing written");
@@ -373,7 +373,10 @@ fn a_late_answer_of_a_session_given_up_says_nothing_of_the_next_one() {
     answer_session(&mut bench, [6; 16]);
     assert_eq!(sent(&mut bench).len(), 2);
     refuse(&mut bench, old[1].0, RefusalKind::UnknownSession);
-    assert!(errands(&mut bench).is_empty(), "the new session stays");
+    assert!(
+        outgoing_requests(&mut bench).is_empty(),
+        "the new session stays"
+    );
 }
 
 #[test]
@@ -418,8 +421,8 @@ fn old_answers_do_not_stop_a_forward_that_is_read_back() {
     answer_session(&mut bench, [5; 16]);
     for n in 1..=200 {
         bench.set("orders.o1", n);
-        for (errand, _) in sent(&mut bench) {
-            done(&mut bench, errand);
+        for (outgoing, _) in sent(&mut bench) {
+            done(&mut bench, outgoing);
         }
     }
     bench.pass_ms(2_000);
@@ -434,8 +437,8 @@ fn a_backup_that_was_put_back_does_not_use_its_counters_again() {
     let mut bench = Bench::of(forwarding(), resolvers());
     bench.set("orders.o1", 1);
     answer_session(&mut bench, [5; 16]);
-    for (errand, _) in sent(&mut bench) {
-        done(&mut bench, errand);
+    for (outgoing, _) in sent(&mut bench) {
+        done(&mut bench, outgoing);
     }
     bench.pass_ms(2_000);
     let mut config = forwarding();
@@ -461,8 +464,8 @@ fn a_fenced_store_does_not_ask_to_be_woken_for_a_cursor_it_cannot_log() {
     let mut bench = Bench::of(forwarding(), resolvers());
     bench.set("orders.o1", 1);
     answer_session(&mut bench, [5; 16]);
-    for (errand, _) in sent(&mut bench) {
-        done(&mut bench, errand);
+    for (outgoing, _) in sent(&mut bench) {
+        done(&mut bench, outgoing);
     }
     bench.at_once = false;
     bench.set_later("a", 1);

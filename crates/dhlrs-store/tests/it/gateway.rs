@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use dhlrs_bag::{Edit, GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_store::{
-    ErrandId, Forward, ForwardMode, OutletOptions, Publication, Recorded, Recovered, RequestId,
+    Forward, ForwardMode, OutgoingId, OutletOptions, Publication, Recorded, Recovered, RequestId,
     Spool, Store, TopicCursor, TopicOptions, Work,
 };
 use dhlrs_store::{Input, Output, Turn};
@@ -131,9 +131,9 @@ pub(crate) struct Gateway {
     /// The values of `now.count` in the topic, by their revisions.
     pub(crate) topic: BTreeMap<u64, i64>,
     topic_cursor: TopicCursor,
-    pub(crate) errands: VecDeque<(ErrandId, Request)>,
+    pub(crate) outgoing_requests: VecDeque<(OutgoingId, Request)>,
     work: Option<Work>,
-    ticket: Option<(u64, Vec<Vec<u8>>, bool)>,
+    commit_group: Option<(u64, Vec<Vec<u8>>, bool)>,
     pub(crate) now: Time,
     starts: u8,
     requests: u64,
@@ -152,9 +152,9 @@ impl Gateway {
             arrived: Vec::new(),
             topic: BTreeMap::new(),
             topic_cursor: TopicCursor::default(),
-            errands: VecDeque::new(),
+            outgoing_requests: VecDeque::new(),
             work: None,
-            ticket: None,
+            commit_group: None,
             starts: 0,
             requests: 0,
         };
@@ -221,14 +221,14 @@ impl Gateway {
             spooled,
             room_bytes: self.spool.room_bytes(),
         });
-        self.errands.clear();
+        self.outgoing_requests.clear();
         self.work = None;
         self.read_log(true);
         self.topic_cursor = self.store.topic_cursor(0).cloned().unwrap_or_default();
     }
 
     fn read_log(&mut self, is_start: bool) {
-        self.ticket = None;
+        self.commit_group = None;
         self.log.synced = self.log.records.len();
         let (chunks, mut from) = self.log.first.clone();
         let part = |chunk| Input::Recovered { chunk, last: false };
@@ -253,11 +253,11 @@ impl Gateway {
         for output in outputs {
             match output {
                 Output::Persist {
-                    ticket,
+                    commit_group,
                     records,
                     syncs,
                     ..
-                } => self.ticket = Some((ticket, records, syncs)),
+                } => self.commit_group = Some((commit_group, records, syncs)),
                 Output::Checkpoint { image, .. } => {
                     self.log.newest = Some((
                         image.chunks().map(Result::unwrap).collect(),
@@ -266,9 +266,9 @@ impl Gateway {
                     has_checkpoint = true;
                 }
                 Output::Prune => self.log.first = self.log.newest.take().unwrap(),
-                Output::Errand {
-                    errand, request, ..
-                } => self.errands.push_back((errand, request)),
+                Output::OutgoingRequest {
+                    outgoing, request, ..
+                } => self.outgoing_requests.push_back((outgoing, request)),
                 Output::Work(work) => assert!(self.work.replace(work).is_none()),
                 _ => {}
             }
@@ -279,18 +279,18 @@ impl Gateway {
     }
 
     pub(crate) fn persist(&mut self) {
-        while let Some((ticket, records, syncs)) = self.ticket.take() {
+        while let Some((commit_group, records, syncs)) = self.commit_group.take() {
             self.log.records.extend(records);
             if syncs {
                 self.log.synced = self.log.records.len();
             }
-            self.step(Input::Durable { ticket });
+            self.step(Input::Durable { commit_group });
         }
     }
 
     /// Lets the ticket in flight fail.
     pub(crate) fn fail_sync(&mut self) {
-        if self.ticket.is_some() {
+        if self.commit_group.is_some() {
             self.step(Input::PersistFailed {
                 message: "input/output error".to_owned(),
             });
@@ -357,9 +357,9 @@ impl Gateway {
     }
 
     pub(crate) fn refuse(&mut self, kind: RefusalKind) {
-        for (errand, _) in std::mem::take(&mut self.errands) {
-            self.step(Input::ErrandDone {
-                errand,
+        for (outgoing, _) in std::mem::take(&mut self.outgoing_requests) {
+            self.step(Input::OutgoingAnswered {
+                outgoing,
                 result: Err(Refusal::new(kind, "away")),
             });
         }
@@ -367,12 +367,12 @@ impl Gateway {
 
     /// Passes the requests in flight to the centre.
     pub(crate) fn round_trip(&mut self, loses_answers: bool) {
-        for (errand, request) in std::mem::take(&mut self.errands) {
+        for (outgoing, request) in std::mem::take(&mut self.outgoing_requests) {
             let mut result = self.ask_centre(request);
             if loses_answers {
                 result = Err(Refusal::new(RefusalKind::Timeout, "no answer"));
             }
-            self.step(Input::ErrandDone { errand, result });
+            self.step(Input::OutgoingAnswered { outgoing, result });
         }
     }
 
@@ -412,10 +412,12 @@ impl Gateway {
             for output in outputs {
                 match output {
                     Output::Persist {
-                        ticket, records, ..
+                        commit_group,
+                        records,
+                        ..
                     } => {
                         self.centre.disk.extend(records);
-                        input = Some(Input::Durable { ticket });
+                        input = Some(Input::Durable { commit_group });
                     }
                     Output::Answer { result, .. } => answer = Some(result),
                     _ => {}

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_expr::Outcome;
-use dhlrs_store::{Config, ErrandId, Input, Output, Reacting, Role, Ruling, Store, Turn};
+use dhlrs_store::{Config, Input, OutgoingId, Output, Reacting, Role, RuleConfig, Store, Turn};
 use dhlrs_wire::{Extra, RESTORED_WITHOUT_REACTIONS};
 
 use crate::bench::{Bench, intent, local, resolvers};
@@ -16,8 +16,8 @@ fact Booked(order) key order
 struct Member {
     rules: Store,
     /// The writes of records that have not reached the strong store.
-    writes: Vec<(ErrandId, Vec<GuardedEdit>, Option<Extra>)>,
-    calls: Vec<(ErrandId, String)>,
+    writes: Vec<(OutgoingId, Vec<GuardedEdit>, Option<Extra>)>,
+    calls: Vec<(OutgoingId, String)>,
 }
 
 impl Member {
@@ -29,12 +29,12 @@ impl Member {
         let node = format!("m{number}/p").parse().unwrap();
         let mut config = Config::new(node, "desk".parse().unwrap(), [number; 32]);
         config.logged = false;
-        let ruling = Ruling {
+        let rule_config = RuleConfig {
             text: Some(text.to_owned()),
             reacts: "//orders".parse().ok(),
-            ..Ruling::default()
+            ..RuleConfig::default()
         };
-        let mut rules = Store::ruled(config, resolvers(), ruling).unwrap();
+        let mut rules = Store::rule_store(config, resolvers(), rule_config).unwrap();
         rules.know_stores(&[("orders".parse().unwrap(), Default::default())].into());
         let mut member = Self {
             rules,
@@ -52,14 +52,14 @@ impl Member {
         for output in outputs {
             match output {
                 Output::Records {
-                    errand,
+                    outgoing,
                     edits,
                     fence,
                     ..
-                } => self.writes.push((errand, edits, fence)),
+                } => self.writes.push((outgoing, edits, fence)),
                 Output::React(reacting) => {
-                    if let Reacting::Call { errand, key, .. } = *reacting {
-                        self.calls.push((errand, key));
+                    if let Reacting::Call { outgoing, key, .. } = *reacting {
+                        self.calls.push((outgoing, key));
                     }
                 }
                 _ => {}
@@ -76,14 +76,14 @@ impl Member {
 
     /// Lets its writes reach the strong store, and those that follow from the answers.
     fn commit(&mut self, strong: &mut Bench) {
-        while let Some((errand, edits, fence)) = self.writes.pop() {
+        while let Some((outgoing, edits, fence)) = self.writes.pop() {
             let intent = dhlrs_wire::Intent {
                 atomic: false,
                 ..intent([0; 16], 0, edits)
             };
             let id = strong.write_with(local(), intent, Vec::from_iter(fence));
             let result = strong.answer(id).unwrap();
-            self.handle(strong, Input::ErrandDone { errand, result });
+            self.handle(strong, Input::OutgoingAnswered { outgoing, result });
         }
     }
 
@@ -103,14 +103,14 @@ impl Member {
     /// Answers its calls, and returns their keys.
     fn finish_calls(&mut self, strong: &mut Bench) -> Vec<String> {
         let calls = std::mem::take(&mut self.calls);
-        for (errand, _) in &calls {
+        for (outgoing, _) in &calls {
             let outcome = Outcome::Answered {
                 answer: "{}".into(),
             };
             self.handle(
                 strong,
                 Input::Called {
-                    errand: *errand,
+                    outgoing: *outgoing,
                     outcome,
                 },
             );

@@ -172,7 +172,7 @@ fn a_checkpoint_that_arrives_after_its_events_is_dropped() {
     mesh.link(1, 2);
     let mut delayed = Vec::new();
     step_until(&mut mesh, |mesh| {
-        let is_request = |output: &mut Output| matches!(output, Output::Errand { .. });
+        let is_request = |output: &mut Output| matches!(output, Output::OutgoingRequest { .. });
         delayed.extend(mesh.nodes[1].outputs.extract_if(.., is_request));
         !delayed.is_empty()
     });

@@ -273,8 +273,8 @@ impl Mesh {
             for output in outputs {
                 let (link, bytes) = match output {
                     Output::Gossip { link, bytes } => (link, bytes),
-                    Output::Errand {
-                        errand,
+                    Output::OutgoingRequest {
+                        outgoing,
                         target,
                         request,
                         ..
@@ -284,7 +284,7 @@ impl Mesh {
                             self.lost_errands -= 1;
                             let lost = Refusal::new(RefusalKind::Timeout, "no answer");
                             let result = Err(lost);
-                            self.nodes[from].handle(Input::ErrandDone { errand, result });
+                            self.nodes[from].handle(Input::OutgoingAnswered { outgoing, result });
                             continue;
                         }
                         let to = target.node().as_str().trim_start_matches("m/");
@@ -295,7 +295,7 @@ impl Mesh {
                             result: result.clone().map(Box::new).map_err(Box::new),
                         };
                         self.fetched_bytes += reply.encode().unwrap().len();
-                        self.nodes[from].handle(Input::ErrandDone { errand, result });
+                        self.nodes[from].handle(Input::OutgoingAnswered { outgoing, result });
                         continue;
                     }
                     other => {

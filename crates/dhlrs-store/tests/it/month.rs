@@ -19,7 +19,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_clock::Time;
 use dhlrs_process_testkit::{Random, repetitions};
-use dhlrs_store::ReturnProgress;
+use dhlrs_store::RejoinProgress;
 use dhlrs_wire::{
     ControlRequest, EventAction, Read, ReadRow, ReadTree, Request, Selection, View, views,
 };
@@ -226,8 +226,8 @@ impl Month {
             self.mesh.cut(0, new);
             self.mesh.start_with_old_copy(new, old);
             self.meet(&[new]);
-            let progress = self.mesh.nodes[new].store.replica().return_progress();
-            assert_eq!(progress, Some(ReturnProgress::Done), "seed {}", self.seed);
+            let progress = self.mesh.nodes[new].store.replica().rejoin_progress();
+            assert_eq!(progress, Some(RejoinProgress::Done), "seed {}", self.seed);
             self.phones
                 .iter_mut()
                 .find(|phone| phone.at == old)

@@ -99,8 +99,8 @@ impl Opened {
         let mut answer = None;
         for output in outputs {
             match output {
-                Output::Persist { ticket, .. } => {
-                    answer = self.step(Input::Durable { ticket }).or(answer);
+                Output::Persist { commit_group, .. } => {
+                    answer = self.step(Input::Durable { commit_group }).or(answer);
                 }
                 Output::Answer { result, .. } => answer = Some(result.map(outcome)),
                 Output::Warning(warning) => self.warnings.push(warning),

@@ -92,7 +92,7 @@ fn a_repair_makes_a_list_equal_even_if_it_cannot_read_the_target() {
             if let Some(kind) = refusal {
                 gateway.persist();
                 let is_read = |(_, request): &(_, Request)| matches!(request, Request::Read(_));
-                assert!(gateway.errands.iter().any(is_read));
+                assert!(gateway.outgoing_requests.iter().any(is_read));
                 gateway.refuse(kind);
             }
             assert!(!has_gap(&mut gateway), "{pattern} {refusal:?}");

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Edit;
 use dhlrs_feed::Capability;
-use dhlrs_store::{PastReader, ReturnProgress};
+use dhlrs_store::{PastReader, RejoinProgress};
 use dhlrs_wire::{ControlRequest, DraftCause, EventAction, OtherEvent, Request};
 
 use crate::bench::{intent, local, path, set};
@@ -50,8 +50,8 @@ impl Mesh {
         for record in &self.nodes[old].disk {
             reader.record(record).unwrap();
         }
-        let copies = Vec::from_iter(reader.into_old_copy().unwrap());
-        self.nodes[new].store.return_from(copies);
+        let copies = Vec::from_iter(reader.into_old_replica().unwrap());
+        self.nodes[new].store.rejoin_from(copies);
     }
 
     fn bring_back(&mut self, old: usize) -> usize {
@@ -60,8 +60,8 @@ impl Mesh {
         self.link(0, new);
         self.settle();
         assert_eq!(
-            self.nodes[new].store.replica().return_progress(),
-            Some(ReturnProgress::Done)
+            self.nodes[new].store.replica().rejoin_progress(),
+            Some(RejoinProgress::Done)
         );
         new
     }

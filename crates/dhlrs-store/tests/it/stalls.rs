@@ -2,7 +2,9 @@
 
 use dhlrs_bag::Edit;
 use dhlrs_identity::PublicKey;
-use dhlrs_store::{Caller, Input, RECORD_BYTES_MAX, TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
+use dhlrs_store::{
+    COMMIT_GROUP_BYTES_MAX, COMMIT_GROUP_MEMORY_BYTES_MAX, Caller, Input, RECORD_BYTES_MAX,
+};
 use dhlrs_trigger::{Event, Flow, Reactions};
 use dhlrs_wire::{RefusalKind, Request};
 
@@ -61,7 +63,7 @@ fn sessions_do_not_pile_up() {
     let (mut bench, _) = stalled();
     flood(&mut bench, &someone(), || Request::OpenSession, 200_000);
     let bytes = next_ticket(&mut bench);
-    assert!((1..=TICKET_BYTES_MAX + RECORD_BYTES_MAX).contains(&bytes));
+    assert!((1..=COMMIT_GROUP_BYTES_MAX + RECORD_BYTES_MAX).contains(&bytes));
     assert_eq!(next_ticket(&mut bench), 0);
     bench.at_once = true;
     bench.open_session();
@@ -75,7 +77,7 @@ fn refusals_do_not_pile_up_either() {
     for request in requests {
         let (mut bench, session) = stalled();
         let asked = flood(&mut bench, &remote(), || request(session), 1_000_000);
-        assert!(asked < TICKET_MEMORY_BYTES_MAX / 256, "{asked}");
+        assert!(asked < COMMIT_GROUP_MEMORY_BYTES_MAX / 256, "{asked}");
         assert_eq!(next_ticket(&mut bench), 0);
         bench.at_once = true;
         bench.set("b", 1);
@@ -113,22 +115,25 @@ fn writes_of_triggers_wait_for_room_in_a_ticket() {
     bench.store.triggers_mut().on(go, emit).unwrap();
     bench.at_once = false;
     bench.set_later("go", 1);
-    let mut tickets = 0;
+    let mut commit_groups = 0;
     loop {
         let bytes = next_ticket(&mut bench);
         if bytes == 0 {
             break;
         }
-        assert!(bytes <= TICKET_BYTES_MAX + RECORD_BYTES_MAX, "{bytes}");
-        tickets += 1;
-        if tickets == 1 {
+        assert!(
+            bytes <= COMMIT_GROUP_BYTES_MAX + RECORD_BYTES_MAX,
+            "{bytes}"
+        );
+        commit_groups += 1;
+        if commit_groups == 1 {
             // A request that arrives meanwhile does not jump the queue.
             let id = bench.request_of(remote(), Request::OpenSession);
             let refused = bench.answer(id).unwrap().unwrap_err();
             assert_eq!(refused.kind(), RefusalKind::Overloaded);
         }
     }
-    assert!(tickets > 8, "{tickets}");
+    assert!(commit_groups > 8, "{commit_groups}");
     let last = format!("big.n{}", WRITES - 1);
     assert!(bench.shown(&last).is_some());
     assert_eq!(

@@ -62,12 +62,12 @@ impl Pair {
 
     fn deliver(&mut self) {
         loop {
-            let is_errand = |output: &Output| matches!(output, Output::Errand { .. });
+            let is_errand = |output: &Output| matches!(output, Output::OutgoingRequest { .. });
             let Some(place) = self.source.outputs.iter().position(is_errand) else {
                 return;
             };
-            let Output::Errand {
-                errand, request, ..
+            let Output::OutgoingRequest {
+                outgoing, request, ..
             } = self.source.outputs.remove(place)
             else {
                 unreachable!()
@@ -81,7 +81,8 @@ impl Pair {
                 other => panic!("{other:?}"),
             };
             let result = Ok(reply);
-            self.source.handle(Input::ErrandDone { errand, result });
+            self.source
+                .handle(Input::OutgoingAnswered { outgoing, result });
         }
     }
 

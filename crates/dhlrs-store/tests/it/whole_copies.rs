@@ -255,7 +255,9 @@ fn the_first_copy_needs_no_right_to_read_and_leaves_equal_values_alone() {
     let mut gateway = beginning_late(Options::default(), &[("a", r#"{"x":1,"y":2}"#)]);
     let written = gateway.centre.set("site.a.x", 1);
     gateway.persist();
-    assert!((gateway.errands.iter()).any(|(_, request)| matches!(request, Request::Read(_))));
+    assert!(
+        (gateway.outgoing_requests.iter()).any(|(_, request)| matches!(request, Request::Read(_)))
+    );
     gateway.refuse(RefusalKind::Denied);
     settle(&mut gateway, false);
     assert_eq!(at_centre(&gateway), ["a: x=1 y=2"]);
@@ -382,7 +384,7 @@ fn retries_become_rare() {
     let mut writes = 0;
     for _ in 0..3_600 {
         let is_write = |(_, request): &&(_, Request)| matches!(request, Request::Write(_));
-        writes += gateway.errands.iter().filter(is_write).count();
+        writes += gateway.outgoing_requests.iter().filter(is_write).count();
         gateway.persist();
         gateway.round_trip(false);
         gateway.pass_ms(1_000);

@@ -145,7 +145,7 @@ fn a_write_on_top_of_a_withdrawn_write_shows() {
 #[test]
 fn a_crash_during_reapplication_leaves_all_writes_or_none() {
     let mut ends = [0, 0];
-    for tickets in 0..12 {
+    for commit_groups in 0..12 {
         let mut mesh = Mesh::with_clone(3);
         for n in 0..5 {
             mesh.nodes[0].set(&format!("n{n}"), n);
@@ -155,7 +155,7 @@ fn a_crash_during_reapplication_leaves_all_writes_or_none() {
         mesh.settle();
         mesh.link(0, 2);
         mesh.nodes[0].at_once = false;
-        for _ in 0..tickets {
+        for _ in 0..commit_groups {
             mesh.deliver_once();
             if mesh.nodes[0].out.is_some() {
                 mesh.nodes[0].sync();
@@ -165,7 +165,7 @@ fn a_crash_during_reapplication_leaves_all_writes_or_none() {
         mesh.cut(0, 2);
         mesh.restart(0);
         let shown = (0..5).filter(|n| mesh.nodes[0].shown(&format!("n{n}")).is_some());
-        assert_eq!(shown.count(), 5, "after {tickets} tickets");
+        assert_eq!(shown.count(), 5, "after {commit_groups} tickets");
         let has_ended = mesh.nodes[0].store.replica().feeds_closed().count();
         ends[has_ended.min(1)] += 1;
         mesh.link(0, 2);

@@ -6,7 +6,7 @@ use dhlrs_identity::{Domain, PublicKey, Signature, Signer, Verifier};
 use dhlrs_path::{NodeName, StoreName};
 use serde::{Deserialize, Serialize};
 
-use super::{Holder, KeyLine, KeyRights, Permit, PermitPlace, Principal};
+use super::{Holder, KeyLine, KeyRights, Permit, PermitScope, Principal};
 use crate::{BackupPage, BackupRequest, RecordMove, Refusal, WriteOutcome, text};
 
 const ENROLMENT: Domain = Domain::new("dhlrs 1 enrolment");
@@ -102,7 +102,7 @@ pub enum AccessEdit {
         holder: Holder,
         /// The scopes whose access-file lines are affected. Empty: all lines.
         #[serde(with = "text::list")]
-        places: Vec<PermitPlace>,
+        places: Vec<PermitScope>,
     },
 }
 

@@ -51,7 +51,7 @@ impl KeyLine {
             .map_err(|_| "a time must have the form 2030-01-31T12:00:00Z")?;
         let permit = Permit::parse(words)?;
         permit.check_for_key()?;
-        if invited_until.is_some() && (permit.right == Right::Admin || !permit.has_places()) {
+        if invited_until.is_some() && (permit.right == Right::Admin || !permit.has_scopes()) {
             return Err("an invitation needs at least one scope");
         }
         Ok(Self {

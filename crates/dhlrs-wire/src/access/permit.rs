@@ -29,12 +29,12 @@ pub struct Permit {
     /// Whether the permit also applies to the stores of other nodes.
     pub reaches_nodes: bool,
     /// The scopes to which the permit applies. Empty: all stores.
-    pub places: Vec<PermitPlace>,
+    pub places: Vec<PermitScope>,
 }
 
 /// The scope of a permit: a bag node and its descendants.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PermitPlace {
+pub struct PermitScope {
     pub store: StoreSelector,
     /// The path of the bag node. It consists only of labels.
     pub path: Path<'static>,
@@ -82,7 +82,7 @@ impl Permit {
             if word.starts_with('#') {
                 return Err("a comment needs a line of its own");
             }
-            PermitPlace::parse_strictly(word)?;
+            PermitScope::parse_strictly(word)?;
         }
         Self::from_words(words)
     }
@@ -124,11 +124,11 @@ impl Permit {
         if right == Right::Admin && !places.is_empty() {
             return Err("`admin` cannot have scopes");
         }
-        let places: Vec<PermitPlace> = places
+        let places: Vec<PermitScope> = places
             .into_iter()
             .map(str::parse)
             .collect::<Result<_, _>>()?;
-        let is_nested = |place: &PermitPlace| place.path.depth() > 1;
+        let is_nested = |place: &PermitScope| place.path.depth() > 1;
         if right == Right::Work && (!nodes.is_empty() || places.iter().any(is_nested)) {
             return Err("a scope of `work` must be STORE or STORE/FUNCTION, without `nodes`");
         }
@@ -145,7 +145,7 @@ impl Permit {
     }
 
     #[must_use]
-    pub const fn has_places(&self) -> bool {
+    pub const fn has_scopes(&self) -> bool {
         !self.places.is_empty()
     }
 
@@ -158,7 +158,7 @@ impl Permit {
     /// Whether the permit applies to some part of this store.
     #[must_use]
     pub fn enters(&self, store: &str) -> bool {
-        !self.has_places() || self.names(store)
+        !self.has_scopes() || self.names(store)
     }
 
     pub fn places_in(&self, store: &str) -> impl Iterator<Item = &Path<'static>> {
@@ -171,11 +171,11 @@ impl Permit {
     /// Whether the permit applies to the bag node at the path, and so to all its descendants.
     #[must_use]
     pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
-        !self.has_places() || self.places.iter().any(|place| place.covers(store, path))
+        !self.has_scopes() || self.places.iter().any(|place| place.covers(store, path))
     }
 }
 
-impl PermitPlace {
+impl PermitScope {
     /// Parses the scope of a key.
     ///
     /// # Errors
@@ -216,7 +216,7 @@ fn has_only_labels(path: &Path<'_>) -> bool {
         .all(|step| matches!(step, Step::Label(_) | Step::Displaced { .. }))
 }
 
-impl FromStr for PermitPlace {
+impl FromStr for PermitScope {
     type Err = &'static str;
 
     fn from_str(word: &str) -> Result<Self, Self::Err> {
@@ -236,7 +236,7 @@ impl FromStr for PermitPlace {
     }
 }
 
-impl fmt::Display for PermitPlace {
+impl fmt::Display for PermitScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The slash distinguishes a store name from a keyword of the access file.
         let is_keyword =

@@ -6,7 +6,7 @@ use dhlrs_bag::marks;
 use dhlrs_path::{Path, StoreName};
 use serde::{Deserialize, Serialize};
 
-use super::{Permit, PermitPlace, Right, StorePrefix, StoreSelector};
+use super::{Permit, PermitScope, Right, StorePrefix, StoreSelector};
 use crate::text;
 
 /// A caller's identity and rights, as known to the node that first receives its request.
@@ -214,7 +214,7 @@ impl<'a> AccessScope<'a> {
     ///
     /// As [`check`](Self::check).
     pub fn check_all(self, prefix: &StorePrefix, path: &Path<'_>) -> Result<(), String> {
-        let wanted = PermitPlace {
+        let wanted = PermitScope {
             store: StoreSelector::Prefix(prefix.clone()),
             path: path.without_query().into_owned(),
         };
@@ -242,7 +242,7 @@ impl<'a> AccessScope<'a> {
     /// Whether the principal has a permit that is not restricted to scopes.
     #[must_use]
     pub fn has_all_stores(self) -> bool {
-        self.permits().any(|permit| !permit.has_places())
+        self.permits().any(|permit| !permit.has_scopes())
     }
 
     /// Whether the principal has access to some part of this store.

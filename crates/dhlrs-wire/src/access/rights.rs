@@ -68,7 +68,7 @@ pub fn writable_paths<'a>(
 ) -> Vec<Path<'static>> {
     let mut paths: Vec<Path<'static>> = Vec::new();
     for permit in permits.into_iter().filter(|permit| permit.writes()) {
-        if !permit.has_places() {
+        if !permit.has_scopes() {
             return vec![Path::ROOT];
         }
         for path in permit.places_in(store.as_str()) {

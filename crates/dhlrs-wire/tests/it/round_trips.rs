@@ -38,7 +38,7 @@ fn place(message: &Message) -> usize {
                 ControlRequest::Adopt { .. } => 43,
                 ControlRequest::Browser { .. } => 52,
             },
-            Request::MarkCheckpoint { .. } => 44,
+            Request::CompactionCheckpoint { .. } => 44,
             Request::Blob(request) => match **request {
                 BlobRequest::Find(_) | BlobRequest::Revive(_) => 30,
                 BlobRequest::Outline { .. } => 31,

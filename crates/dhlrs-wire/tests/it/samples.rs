@@ -243,7 +243,7 @@ fn requests() -> Vec<Request> {
             limit: 300,
         })),
         Request::Checkpoint,
-        Request::MarkCheckpoint {
+        Request::CompactionCheckpoint {
             mark: 70,
             piece: Some(3),
         },

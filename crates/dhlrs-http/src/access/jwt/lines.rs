@@ -8,7 +8,7 @@ use std::fmt;
 use dhlrs_expr::ClaimCondition;
 use dhlrs_node_core::NodeHandle;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_wire::access::{Permit, PermitPlace, StorePrefix, StoreSelector};
+use dhlrs_wire::access::{Permit, PermitScope, StorePrefix, StoreSelector};
 
 use crate::access::jwt::claims::{Claims, labels_of, operand_of};
 use crate::response::failure::Failure;
@@ -135,7 +135,7 @@ impl Line {
                     .collect();
             }
             for store in stores {
-                places.extend(paths.iter().cloned().map(|path| PermitPlace {
+                places.extend(paths.iter().cloned().map(|path| PermitScope {
                     store: store.clone(),
                     path,
                 }));
@@ -164,7 +164,7 @@ impl Line {
     }
 
     /// Returns the prefix and the index of the claim in a store `PREFIX{N}`.
-    fn claim_of_store(&self, place: &PermitPlace) -> Option<(StorePrefix, usize)> {
+    fn claim_of_store(&self, place: &PermitScope) -> Option<(StorePrefix, usize)> {
         let name = place.store.name()?.as_str();
         let (start, placeholder) = name.split_at(name.find('{')?);
         Some((
@@ -192,7 +192,7 @@ impl Line {
 
     fn paths(
         &self,
-        pattern: &PermitPlace,
+        pattern: &PermitScope,
         claims: &[Vec<String>],
     ) -> Result<Vec<Path<'static>>, Failure> {
         let mut paths = vec![Path::ROOT];

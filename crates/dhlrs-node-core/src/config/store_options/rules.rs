@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use dhlrs_bag::Value;
-use dhlrs_store::Ruling;
+use dhlrs_store::RuleConfig;
 
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::{StoreOptions, mistake};
@@ -22,9 +22,9 @@ impl StoreOptions {
     /// Every replica produces the same matches, so reactions over a replicated store are refused without this option.
     #[must_use]
     pub fn reacts(self, process: &str) -> Self {
-        self.change_rules(|ruling| {
+        self.change_rules(|rule_config| {
             let what = format!("{process:?} must be here, none, MACHINE/PROCESS or //STORE");
-            ruling.reacts = Some(process.parse().map_err(mistake(what))?);
+            rule_config.reacts = Some(process.parse().map_err(mistake(what))?);
             Ok(())
         })
     }
@@ -33,8 +33,8 @@ impl StoreOptions {
     /// reacted within a minute.
     #[must_use]
     pub fn brake(self, reactions_max: u64) -> Self {
-        self.change_rules(|ruling| {
-            ruling.reactions_max = Some(reactions_max);
+        self.change_rules(|rule_config| {
+            rule_config.reactions_max = Some(reactions_max);
             Ok(())
         })
     }
@@ -61,15 +61,15 @@ impl StoreOptions {
         name: &str,
         function: impl Fn(&[Value]) -> Value + Send + Sync + 'static,
     ) -> Self {
-        self.change_rules(|ruling| {
-            ruling.functions = std::mem::take(&mut ruling.functions).pure(name, function);
+        self.change_rules(|rule_config| {
+            rule_config.functions = std::mem::take(&mut rule_config.functions).pure(name, function);
             Ok(())
         })
     }
 
-    fn change_rules(self, change: impl FnOnce(&mut Ruling) -> Result<(), NodeError>) -> Self {
+    fn change_rules(self, change: impl FnOnce(&mut RuleConfig) -> Result<(), NodeError>) -> Self {
         self.change(|options| match &mut options.kind {
-            StoreKind::Rules { ruling } => change(ruling),
+            StoreKind::Rules { rule_config } => change(rule_config),
             _ => {
                 let message = "rule options require a store that was created with `rules`";
                 Err(NodeError::new(NodeErrorKind::Config, message))

@@ -297,7 +297,7 @@ impl Sim {
         if !ends.is_empty() && is_due {
             let hash = [0; 32];
             let root = &mut self.replicas[0];
-            let mut trial = root.reducer.mark_trial(ends.clone());
+            let mut trial = root.reducer.compaction_trial(ends.clone());
             let said = trial.run().unwrap();
             // With the result of the trial or without it, the root must arrive where all others do.
             if ends.len() % 2 == 0 {

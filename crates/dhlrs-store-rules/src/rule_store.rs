@@ -18,7 +18,7 @@ use dhlrs_store_core::durable::rules::{Progress, RuleOptions};
 use dhlrs_store_core::edits::cause::{answer_id, named};
 use dhlrs_store_core::port::Source;
 use dhlrs_store_core::port::provenance::WholeState;
-use dhlrs_store_core::request::ErrandId;
+use dhlrs_store_core::request::OutgoingId;
 use dhlrs_store_core::serving::readers::{CatchUp, Readers, stores_behind};
 use dhlrs_store_core::serving::reads::Reads;
 use dhlrs_store_core::state::State;
@@ -45,7 +45,7 @@ pub(crate) const SKIP_ATTRIBUTE: &str = "skip";
 /// The configuration of a rule store. The rules themselves are the value of its node `rules`, and are read from there after
 /// a restart.
 #[derive(Clone, Debug, Default)]
-pub struct Ruling {
+pub struct RuleConfig {
     /// The text of a file with rules. It replaces the text in the store if the file has changed since it was loaded
     /// last. `None`: the stored text is kept.
     pub text: Option<String>,
@@ -59,7 +59,7 @@ pub struct Ruling {
     pub functions: Functions,
 }
 
-impl Ruling {
+impl RuleConfig {
     /// `node` is the name of this process.
     pub fn options(&self, node: &NodeName) -> RuleOptions {
         RuleOptions {
@@ -83,7 +83,7 @@ pub struct RuleContext<'a> {
 
 /// The state that only a rule store has.
 #[derive(Debug, Default)]
-pub struct Ruled {
+pub struct RuleStore {
     pub(crate) options: RuleOptions,
     /// The reactions per minute to which each rule is slowed. `None`: the default, unless the store has a brake.
     pub pace: Option<NonZeroU64>,
@@ -152,10 +152,10 @@ pub struct Ruled {
     pub(crate) warnings: Vec<String>,
     pub(crate) inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
-    pub under_way: BTreeMap<ErrandId, Reaction>,
+    pub under_way: BTreeMap<OutgoingId, Reaction>,
     pub(crate) calls: VecDeque<WaitingCall>,
     /// Monotonic time in ms at which each call in flight began.
-    pub(crate) calls_began_ms: BTreeMap<ErrandId, u64>,
+    pub(crate) calls_began_ms: BTreeMap<OutgoingId, u64>,
     pub(crate) call_times: BTreeMap<String, CallTimes>,
     /// The number of workers for each called function that the process does not define.
     pub workers: BTreeMap<String, usize>,
@@ -167,7 +167,7 @@ pub struct Ruled {
     /// `None`: reactions are not assigned to the leader of a strong store.
     pub(crate) leading: Option<Leading>,
     /// The last commit group to which the rules have written.
-    pub ticket: u64,
+    pub commit_group: u64,
     /// The time of the last step that was caused only by the clock, if any.
     pub(crate) stepped: Option<Timestamp>,
     pub now: Time,
@@ -176,7 +176,7 @@ pub struct Ruled {
 /// A pending input for the rules, other than a new snapshot of a source.
 #[derive(Debug)]
 pub(crate) enum Happened {
-    Settled(ErrandId, Outcome),
+    Settled(OutgoingId, Outcome),
     /// The reaction records of these matches were removed, so the matches can trigger their reactions again.
     Forgotten(Vec<Key>),
     /// A client has removed own facts.
@@ -190,9 +190,9 @@ pub(crate) enum Happened {
 /// A call that waits until its record is durable.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitingCall {
-    pub(crate) errand: ErrandId,
+    pub(crate) outgoing: OutgoingId,
     /// The sequence number of the commit group that must be on disk first.
-    pub(crate) ticket: u64,
+    pub(crate) commit_group: u64,
     /// If a leader executes the reactions, the sequence number of the step that must be committed first. `None`: the
     /// step is not queued yet.
     pub(crate) step: Option<u64>,
@@ -211,7 +211,7 @@ pub(crate) struct CallTimes {
     pub(crate) total_ms: u64,
 }
 
-impl Ruled {
+impl RuleStore {
     pub fn new(options: RuleOptions) -> Self {
         Self {
             options,

@@ -2,7 +2,7 @@
 
 use dhlrs_blob::{Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_feed::{HomePath, Payload};
-use dhlrs_reducer::{FIELD_RECORD_KINDS, MarkTrial, Reducer};
+use dhlrs_reducer::{CompactionTrial, FIELD_RECORD_KINDS, Reducer};
 
 /// Concatenates the feeds' part and the reducer's part, prefixed with the length of the feeds' part.
 pub fn join(feeds: &[u8], reducer: &[u8]) -> Vec<u8> {
@@ -62,10 +62,10 @@ impl PieceHasher {
 
 /// A compaction point that is not written yet.
 #[derive(Debug)]
-pub struct NextMark {
+pub struct NextCompaction {
     /// The feeds' part of the compaction point's checkpoint.
     pub feeds: Vec<u8>,
-    pub trial: MarkTrial,
+    pub trial: CompactionTrial,
     /// The hash of the compaction point's checkpoint. `None`: the trial compaction has not run.
     pub outcome: Option<Result<[u8; 32], Obstacle>>,
 }
@@ -77,7 +77,7 @@ pub enum Obstacle {
     NoCheckpoint(String),
 }
 
-impl NextMark {
+impl NextCompaction {
     /// Runs a trial compaction. Costs O(bag nodes + events since the last compaction point).
     pub fn try_out(&mut self) {
         self.outcome = Some(self.hash());

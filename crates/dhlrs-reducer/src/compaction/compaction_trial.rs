@@ -14,14 +14,14 @@ use crate::{CheckpointError, Reducer};
 /// The copy shares memory with the original reducer. If the trial is dropped after the real compaction, dropping it
 /// frees the compacted history.
 #[derive(Debug)]
-pub struct MarkTrial {
+pub struct CompactionTrial {
     pub(crate) before: Reducer,
     pub(crate) ends: Vec<(FeedId, FeedEnd)>,
     /// The compacted snapshot at the compaction point. `None`: the dry run has not been executed, or has failed.
     pub(crate) after: Option<Base>,
 }
 
-impl MarkTrial {
+impl CompactionTrial {
     /// Returns the feed positions up to which the proposed compaction point covers events.
     #[must_use]
     pub fn ends(&self) -> &[(FeedId, FeedEnd)] {
@@ -45,7 +45,7 @@ impl MarkTrial {
         Ok(checkpoint)
     }
 
-    /// Like [`MarkTrial::run`], but passes the checkpoint to `sink` in small pieces.
+    /// Like [`CompactionTrial::run`], but passes the checkpoint to `sink` in small pieces.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Commit groups (`Ticket`): the log step of a write. Changes that are ordered together are logged and released together.
+//! Commit groups (`CommitGroup`): the log step of a write. Changes that are ordered together are logged and released together.
 //!
 //! At most one commit group is being written to disk at a time. Meanwhile, further changes collect in the next, *open* group,
 //! so that many writers share one sync. A group without records, or of a store without a log, is released as soon as the
@@ -17,10 +17,10 @@ use crate::durable::sync_schedule::{Durability, Unsynced};
 use crate::request::RequestId;
 
 /// The bytes of records at which a commit group is full. The last record may exceed the limit.
-pub const TICKET_BYTES_MAX: usize = 8 << 20;
+pub const COMMIT_GROUP_BYTES_MAX: usize = 8 << 20;
 /// The estimated bytes of memory at which a commit group is full. This counts the answers and the changes for
 /// subscribers that the group holds until it is on disk, and excludes its records.
-pub const TICKET_MEMORY_BYTES_MAX: usize = 32 << 20;
+pub const COMMIT_GROUP_MEMORY_BYTES_MAX: usize = 32 << 20;
 /// Estimated bytes of an answer without its variable part.
 const ANSWER_BYTES: usize = 256;
 
@@ -43,7 +43,7 @@ pub struct Trees {
 }
 
 #[derive(Debug, Default)]
-pub struct Ticket {
+pub struct CommitGroup {
     pub number: u64,
     pub records: Vec<Vec<u8>>,
     record_bytes: usize,
@@ -64,7 +64,7 @@ pub struct Ticket {
     pub durability: Durability,
 }
 
-impl Ticket {
+impl CommitGroup {
     fn is_empty(&self) -> bool {
         self.records.is_empty()
             && self.answers.is_empty()
@@ -78,7 +78,7 @@ impl Ticket {
 /// A commit group that accepts no more changes, with the resulting tree.
 #[derive(Debug)]
 pub struct Sealed {
-    pub ticket: Ticket,
+    pub commit_group: CommitGroup,
     pub tree: Snapshot,
     pub revision: u64,
     /// A checkpoint of exactly this state, to be written once the commit group is on disk. `None`: none is due.
@@ -87,8 +87,8 @@ pub struct Sealed {
 
 /// The commit group that is being written to disk, and the open group that collects new changes.
 #[derive(Debug)]
-pub struct Tickets {
-    gathering: Ticket,
+pub struct CommitGroups {
+    gathering: CommitGroup,
     out: Option<Sealed>,
     released: u64,
     /// The released commit groups that await a sync. `None`: all are synced.
@@ -102,19 +102,19 @@ pub struct Tickets {
     pub bytes_max: usize,
 }
 
-impl Tickets {
+impl CommitGroups {
     pub(crate) fn new() -> Self {
         Self {
-            gathering: Ticket {
+            gathering: CommitGroup {
                 number: 1,
-                ..Ticket::default()
+                ..CommitGroup::default()
             },
             out: None,
             released: 0,
             unsynced: None,
             sync_within_ms: None,
             standing: None,
-            bytes_max: TICKET_BYTES_MAX,
+            bytes_max: COMMIT_GROUP_BYTES_MAX,
         }
     }
 
@@ -132,7 +132,7 @@ impl Tickets {
     pub fn synced(&self) -> u64 {
         self.unsynced
             .as_ref()
-            .map_or(self.released, |unsynced| unsynced.after_ticket)
+            .map_or(self.released, |unsynced| unsynced.after_group)
     }
 
     /// Makes the open commit group wait for a sync before it is released.
@@ -182,7 +182,7 @@ impl Tickets {
     /// Whether the open commit group has reached a limit, so that nothing more may join it.
     pub fn is_full(&self) -> bool {
         self.gathering.record_bytes >= self.bytes_max
-            || self.gathering.memory_bytes >= TICKET_MEMORY_BYTES_MAX
+            || self.gathering.memory_bytes >= COMMIT_GROUP_MEMORY_BYTES_MAX
     }
 
     /// Queues an answer. The answer is sent once all preceding writes are on disk.
@@ -195,17 +195,17 @@ impl Tickets {
     /// open group.
     pub fn answer_with(&mut self, number: u64, request: RequestId, result: Answer) {
         match &mut self.out {
-            Some(out) if out.ticket.number == number => {
+            Some(out) if out.commit_group.number == number => {
                 // The answer counts against the open commit group, so that the group's limit bounds it too.
                 self.gathering.memory_bytes += answer_bytes(&result);
-                out.ticket.answers.push((request, result));
+                out.commit_group.answers.push((request, result));
             }
             _ => self.answer(request, result),
         }
     }
 
     /// Adds the changes of a revision. Subscribers are notified of them when they are on disk.
-    pub fn tell(&mut self, batch: Batch) {
+    pub fn notify(&mut self, batch: Batch) {
         let changes = batch.changes.list.iter().map(change_bytes);
         self.gathering.memory_bytes += size_of::<Batch>() + changes.sum::<usize>();
         self.gathering.batches.push(batch);
@@ -247,21 +247,21 @@ impl Tickets {
         if records.is_empty() {
             return Some(Step::Release(Box::new(sealed)));
         }
-        sealed.image = image(&sealed.ticket.batches);
-        let durability = if sealed.ticket.requires_sync || sealed.image.is_some() {
+        sealed.image = image(&sealed.commit_group.batches);
+        let durability = if sealed.commit_group.requires_sync || sealed.image.is_some() {
             Durability::Synced
-        } else if records.len() == sealed.ticket.dispensable_records {
+        } else if records.len() == sealed.commit_group.dispensable_records {
             Durability::Needless
         } else if self.sync_within_ms.is_some() {
             Durability::Deferred
         } else {
             Durability::Synced
         };
-        sealed.ticket.durability = durability;
-        let number = sealed.ticket.number;
+        sealed.commit_group.durability = durability;
+        let number = sealed.commit_group.number;
         self.out = Some(sealed);
         Some(Step::Persist {
-            ticket: number,
+            commit_group: number,
             records,
             syncs: durability == Durability::Synced,
         })
@@ -270,7 +270,7 @@ impl Tickets {
     /// Seals the open commit group, which has no records, even if it is empty.
     pub fn seal_unlogged(&mut self, tree: Snapshot, revision: u64) -> Sealed {
         Sealed {
-            ticket: self.begin_next(),
+            commit_group: self.begin_next(),
             tree,
             revision,
             image: None,
@@ -278,17 +278,18 @@ impl Tickets {
     }
 
     /// Opens a new commit group, and returns the previous one.
-    fn begin_next(&mut self) -> Ticket {
-        let next = Ticket {
+    fn begin_next(&mut self) -> CommitGroup {
+        let next = CommitGroup {
             number: self.gathering.number + 1,
-            ..Ticket::default()
+            ..CommitGroup::default()
         };
         std::mem::replace(&mut self.gathering, next)
     }
 
     /// Takes the commit group that is on disk now. `None`: no commit group with this number is in flight.
     pub fn durable(&mut self, number: u64) -> Option<Sealed> {
-        self.out.take_if(|sealed| sealed.ticket.number == number)
+        self.out
+            .take_if(|sealed| sealed.commit_group.number == number)
     }
 
     /// Takes the commit group that was in flight, whatever its number. `None`: no commit group was in flight.
@@ -302,15 +303,18 @@ impl Tickets {
     }
 
     /// Returns the changes that no subscriber was notified of yet, the oldest first.
-    pub fn untold(&self) -> impl Iterator<Item = &Batch> {
-        let out = self.out.iter().flat_map(|sealed| &sealed.ticket.batches);
+    pub fn unnotified(&self) -> impl Iterator<Item = &Batch> {
+        let out = self
+            .out
+            .iter()
+            .flat_map(|sealed| &sealed.commit_group.batches);
         out.chain(&self.gathering.batches)
     }
 
     /// Abandons and returns both commit groups. The first group was being written to disk, and its outcome is unknown.
     /// The second group was still open, and was never written.
-    pub fn fail(&mut self) -> (Option<Ticket>, Ticket) {
-        let out = self.out.take().map(|sealed| sealed.ticket);
+    pub fn fail(&mut self) -> (Option<CommitGroup>, CommitGroup) {
+        let out = self.out.take().map(|sealed| sealed.commit_group);
         self.standing = None;
         (out, self.begin_next())
     }
@@ -368,7 +372,7 @@ fn answer_bytes(result: &Answer) -> usize {
 #[derive(Debug)]
 pub enum Step {
     Persist {
-        ticket: u64,
+        commit_group: u64,
         records: Vec<Vec<u8>>,
         syncs: bool,
     },
