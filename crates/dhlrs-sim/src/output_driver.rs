@@ -7,7 +7,6 @@ use dhlrs_path::StoreName;
 use crate::cluster::{Cluster, Happening};
 use crate::disk::{Reading, Task};
 use crate::event::NodeEvent;
-use crate::network::WireId;
 use crate::node::NodeIndex;
 use crate::rules::RuleCall;
 

@@ -76,6 +76,13 @@ impl StoreOptions {
         options
     }
 
+    /// Changes nothing: each [consumed](Self::consume) value gets its time of arrival.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn stamp_commands(self) -> Self {
+        self
+    }
+
     /// Each forward with its mode.
     pub(crate) fn forward_modes(&self) -> impl Iterator<Item = (&Forward, &ForwardMode)> {
         self.forwards.iter().zip(&self.outlets.modes)

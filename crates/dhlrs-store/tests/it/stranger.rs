@@ -124,14 +124,14 @@ impl Stranger {
                         bench.handle(Input::Gossip(Gossip::Received { link: LINK, bytes }));
                     }
                     FeedOutput::Read {
-                        commit_group,
+                        ticket,
                         feed,
                         after,
                     } => {
                         let run = self.runs.get(&(feed, after.seq)).cloned();
                         let is_lost =
                             self.loses_first_runs && after.seq == 0 || self.loses == Some(feed);
-                        inputs.push_back((FeedInput::Read { commit_group, run }, is_lost));
+                        inputs.push_back((FeedInput::Read { ticket, run }, is_lost));
                     }
                     _ => {}
                 }
