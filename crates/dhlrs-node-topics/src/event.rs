@@ -10,6 +10,7 @@ use dhlrs_wire::{Incarnation, Revision};
 pub(crate) const SET: &str = "dhlrs.set";
 pub(crate) const REMOVE: &str = "dhlrs.remove";
 /// The type of the records in which replicas exchange their events.
+#[cfg(feature = "replicated")]
 pub(crate) const REPLICA: &str = "dhlrs.replica";
 
 /// The headers that all records of one revision share.
