@@ -6,6 +6,7 @@ mod configurations;
 pub(crate) mod genro;
 mod group;
 mod installed;
+mod kinds;
 mod platforms;
 mod projects;
 pub mod proofs;

@@ -1,8 +1,12 @@
 //! New projects of users, outside the checkout. Without our lock file, they get the newest dependencies.
 
-use std::path::Path;
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use dhlrs_broker_testkit::Kind as Broker;
+use tempfile::TempDir;
 
 use super::{Run, run::in_background, tally::Tally};
 use crate::{
@@ -67,7 +71,7 @@ fn readme(run: &Run<'_>, name: &str) -> Result<Tally, XtaskError> {
     project(run, "run", name, block("toml")?, &main)
 }
 
-/// Makes a project, and runs a command of Cargo in it. All projects share their compiled dependencies.
+/// Makes a project, and runs a command of Cargo in it.
 fn project(
     run: &Run<'_>,
     command: &str,
@@ -75,6 +79,17 @@ fn project(
     dependencies: &str,
     main: &str,
 ) -> Result<Tally, XtaskError> {
+    let folder = create(run, name, dependencies, main)?;
+    run.part(name, &mut cargo(run, command, folder.path()))
+}
+
+/// Makes the project `user-of-NAME`.
+pub(super) fn create(
+    run: &Run<'_>,
+    name: &str,
+    dependencies: &str,
+    main: &str,
+) -> Result<TempDir, XtaskError> {
     let workspace = run.workspace;
     let folder = new_folder("dhlrs-project-")?;
     let crates = workspace.root().join("crates");
@@ -85,9 +100,16 @@ fn project(
     );
     workspace.write(&folder.path().join("Cargo.toml"), &manifest)?;
     workspace.write(&folder.path().join("src/main.rs"), main)?;
-    let mut cargo = workspace.cargo();
-    cargo
-        .args([command, "--target-dir"])
-        .arg(workspace.target().join("projects"));
-    run.part(name, &mut in_background(cargo.current_dir(&folder)))
+    Ok(folder)
+}
+
+pub(super) fn cargo(run: &Run<'_>, command: &str, project: &Path) -> Command {
+    let mut cargo = run.workspace.cargo();
+    cargo.args([command, "--target-dir"]).arg(target(run));
+    in_background(cargo.current_dir(project))
+}
+
+/// All projects share their compiled dependencies.
+pub(super) fn target(run: &Run<'_>) -> PathBuf {
+    run.workspace.target().join("projects")
 }

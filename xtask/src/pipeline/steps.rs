@@ -10,7 +10,7 @@ use super::{
     clients::{self, Extent},
     configurations, genro,
     group::{Group, MANY_HISTORIES},
-    installed, platforms, projects,
+    installed, kinds, platforms, projects,
     proofs::{topics, upgrade},
     released,
     run::in_background,
@@ -140,6 +140,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
         |run| installed::packages(run, &dist::build(run.workspace)?, true)).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS, KAFKA_TOOLS]).long(),
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
+    Step::new("kinds", Lane::Cargo, "without a kind of store, a program opens the owned stores of all releases, and refuses the others",
+        kinds::check).needs(&[CLIPPY]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
     Step::new("arm", Lane::Cargo, "emulated, the programs for 32-bit and 64-bit ARM pass the smoke test and open released data",
         platforms::arm).after(&[BUILD]).installs(&[ARM_TOOLS]).needs(&[ARM_TOOLS]).long(),
@@ -234,6 +236,9 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "yaml",
         "toml",
         "text",
+        "topics",
+        "memory",
+        "http",
     ];
     features.into_iter().map(alone).sum()
 }
