@@ -46,7 +46,8 @@ mod tasks;
 mod topic;
 
 // Its feature `websocket` gives the node of each member that transport.
-use dhlrs_transport_builtin as _;
+#[doc(hidden)]
+pub use dhlrs_transport_builtin as builtin_transports;
 
 pub use actor::context::HostOptions;
 pub use actor::effects::ACTOR_JOBS_MAX;

@@ -35,7 +35,7 @@ struct Replica {
     was_granted: bool,
     /// Whether the key's grant covers nothing outside of `writable`.
     is_granted_within: bool,
-    /// The key's present grant, as [`Store::grant_of`] returns it.
+    /// The key's present grant, as the replica returns it.
     grant: Option<Capability>,
     is_revoked: bool,
     is_browser: bool,

@@ -188,4 +188,5 @@ mod reticulum_identity;
 #[cfg(feature = "reticulum")]
 pub use reticulum_identity::ReticulumIdentity;
 // Its features select the transports that a node has by default.
-use dhlrs_transport_builtin as _;
+#[doc(hidden)]
+pub use dhlrs_transport_builtin as builtin_transports;
