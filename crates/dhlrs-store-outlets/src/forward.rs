@@ -326,7 +326,7 @@ impl Forwards {
             .min()
     }
 
-    /// Returns the cursors for a checkpoint of head. `untold` contains head's latest changes, which subscribers have
+    /// Returns the cursors for a checkpoint of head. `unnotified` contains head's latest changes, which subscribers have
     /// not been notified of yet.
     pub fn cursors_for_image(&self, head: &Head, unnotified: &[Batch]) -> Cursors {
         let mut cursors = head.cursors();

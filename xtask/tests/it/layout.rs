@@ -44,7 +44,7 @@ fn no_import_of_the_node_points_up() {
         "file_watch removals access_text access_source access_copy access_file cluster_rights rights grants \
          notes principals sign_in requests",
     );
-    check("dhlrs-node", "admin node");
+    check("dhlrs-node", "features admin node");
 }
 
 #[test]

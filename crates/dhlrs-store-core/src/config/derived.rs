@@ -102,6 +102,7 @@ impl Derived {
 
     /// Whether this value is computed from the derived value at `path`. A derived node itself has no attributes, but nodes
     /// inside a derived branch may have some.
+    #[doc(hidden)]
     pub fn reads(&self, path: &Path<'_>) -> bool {
         let inside = Pattern::parse(&format!("{path}.*.**"));
         self.from.iter().any(|pattern| match pattern.query() {

@@ -188,7 +188,7 @@ impl Running {
         present::message(&self.translation.forward.pattern, before, bytes_max)
     }
 
-    /// Returns the last revision that produces messages, including the `untold` changes that are not in the backlog
+    /// Returns the last revision that produces messages, including the `unnotified` changes that are not in the backlog
     /// yet.
     pub(super) fn last_revision(&self, unnotified: &[Batch]) -> u64 {
         // A revision may touch the pattern and yet produce no message. No cursor ever points to such a revision.

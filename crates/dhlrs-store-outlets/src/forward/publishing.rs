@@ -239,7 +239,7 @@ impl Publishing {
             && last.unwrap_or(self.outlet.backlog.last()) <= cursor.revision
     }
 
-    /// Returns the cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that this
+    /// Returns the cursor for a checkpoint of this revision. `unnotified` are the changes in the checkpoint that this
     /// publication has not received yet.
     pub(super) fn cursor_for_image(
         &self,

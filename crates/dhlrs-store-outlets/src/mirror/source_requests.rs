@@ -120,7 +120,7 @@ impl Mirror {
         });
     }
 
-    /// Removes and returns the pending poll if `errand` belongs to it. Otherwise returns `None`.
+    /// Removes and returns the pending poll if `outgoing` belongs to it. Otherwise returns `None`.
     fn answered(&mut self, outgoing: OutgoingId) -> Option<Asking> {
         match std::mem::replace(&mut self.phase, Phase::Paused(0)) {
             Phase::Asking(asking) if asking.outgoing == outgoing => Some(asking),
