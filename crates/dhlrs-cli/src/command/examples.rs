@@ -456,6 +456,7 @@ Kinds:
   label       two children claim the same label; rename or remove one of them
   removed     a record was removed during an edit; --restore writes it back, and --dismiss does not.
               If a part of it is still there, remove that part, or rewrite the record in full
+  replaced    a record or a list was replaced during an edit; the conflict has the losing value
   duplicate   two replicas added items with the same id to a list; remove one of them
 
 Examples:

@@ -128,7 +128,7 @@ pub struct ServeArgs {
     /// Compacts history without waiting for nodes that have been offline for this long, e.g. 12h, 30d
     ///
     /// If a node does not acknowledge the latest compaction point within this time, it is evicted as with `dhlrs
-    /// evict`. By default, compaction waits indefinitely.
+    /// evict`. By default, only browsers are evicted, after 30 days.
     #[arg(long, value_name = "DURATION", requires = "root_key", value_parser = parse_duration, allow_hyphen_values = true)]
     pub evict_after: Option<Duration>,
     /// Limits the size of one attachment, e.g. 500KiB, 20MiB; the default and maximum is 4GiB

@@ -29,6 +29,7 @@ use crate::forward::translate::{Translation, messages};
 use crate::forward::window::{Flight, Message, Window};
 use crate::forward::{CURSOR_MS, present};
 
+/// The first pause in ms before a forward retries. It doubles up to [`RETRY_MS_MAX`].
 const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
