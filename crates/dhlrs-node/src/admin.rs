@@ -84,7 +84,7 @@ impl Administration {
             #[cfg(not(feature = "replicated"))]
             AdminRequest::AddReplica { name, .. } => {
                 let message = crate::features::refusal_of_kind(name.as_str(), "replicated");
-                return Err(Refusal::new(RefusalKind::Unsupported, message).into());
+                return Err(Refusal::new(RefusalKind::Invalid, message).into());
             }
             AdminRequest::SharePrincipals { name } => {
                 self.share_principals(name).await?;

@@ -37,8 +37,11 @@ pub(crate) fn check_directory(
         return Ok(());
     }
     for store in data.stores()? {
-        if let Some(feature) = data.feature_of(&store)? {
-            check_kind(&store, feature)?;
+        if let Some(kind) = data.feature_of(&store)?.filter(|kind| !is_built(kind)) {
+            return Err(mistake(format!(
+                "{}. The store is in the data directory: add the feature, or use another directory",
+                refusal_of_kind(&store, kind)
+            )));
         }
     }
     // An invited node gets replicas at any time, and has no log of them before its first start.

@@ -77,7 +77,8 @@ pub fn parse_url(registry: &Registry, text: &str) -> Result<TransportUrl, Transp
         return Err(unknown);
     };
     let detail = format!(
-        "{url}: this program was built without the feature `{feature}`; build it with `--features {feature}`"
+        "{url}: this program was built without the feature `{feature}`; build it with `--features {feature}`, \
+         or add that feature to its dependency `dhlrs`"
     );
     Err(TransportError::new(
         TransportErrorKind::UnknownScheme,

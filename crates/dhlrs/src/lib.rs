@@ -56,6 +56,7 @@
 //! | a change that depends on the old value | | [`update`](StoreHandle::update), [`add`](StoreHandle::add) |
 //! | a list or a log | [`read`](StoreHandle::read) | [`append`](StoreHandle::append), [`append_from`](StoreHandle::append_from) |
 //! | many records | [`search`](StoreHandle::search) | [`transaction`](StoreHandle::transaction) |
+//! | a file | [`fetch`](StoreHandle::fetch) | [`attach`](StoreHandle::attach) |
 //! | the newest value, again and again | [`follow`](StoreHandle::follow) | |
 //! | each change | [`watch`](StoreHandle::watch) | [`on`](StoreHandle::on), for a trigger that writes |
 //! | a computed or fetched value | any read | [`derive`](StoreHandle::derive), [`NodeBuilder::resolver`] |
@@ -94,7 +95,7 @@
 //! | `resolver-io` | resolvers that read files and query servers |
 //! | `time-zones` | names of time zones in rules |
 //!
-//! A node does not start with a store whose feature is off. The error names the store and the feature, and no file changes.
+//! A node does not start with a store whose feature is off. The error names the store and the feature, and no data changes.
 //!
 //! # Smaller crates
 //!
