@@ -114,7 +114,7 @@ pub enum MeetingOutput<P> {
     AppendCheckpoint {
         /// The sequence number of the compaction point.
         mark: u64,
-        /// Append the checkpoint only if this process [compacts](dhlrs_store::Store::compacts) the store's history.
+        /// Append the checkpoint only if this process [compacts](dhlrs_store::ReplicaView::compacts) the store's history.
         if_compacting: bool,
     },
     /// Delete the records before this position, if this process compacts the store's history.
@@ -130,7 +130,7 @@ pub enum MeetingOutput<P> {
 }
 
 impl<P: Clone> Meeting<P> {
-    /// Creates a meeting for [the store's topic](dhlrs_store::Store::topic_replica), of which nothing was read yet.
+    /// Creates a meeting for [the store's topic](dhlrs_store::ReplicaView::topic_replica), of which nothing was read yet.
     /// `local_key` is the key of this process. `seed` sets this process's delay before it appends signed event batches
     /// by other authors. Use a different seed in each process, so that processes do not append the same batch at the
     /// same time.
