@@ -265,7 +265,7 @@ pub struct Config {
     pub bindings: Bindings,
     /// The forwards of the store, at most [`FORWARDS_MAX`].
     pub forwards: Vec<Forward>,
-    /// The derived values of the store, at most [`DERIVED_MAX`](crate::DERIVED_MAX), in any order.
+    /// The derived values of the store, at most [`DERIVED_MAX`](crate::config::derived::DERIVED_MAX), in any order.
     pub derived: Vec<Derived>,
     /// The views that readers of a replicated store can request in addition to its tree.
     /// [`FieldRecords`](dhlrs_reducer::FieldRecords) is always available as `records`. If two views have the same name,

@@ -128,7 +128,7 @@ pub struct Source {
 /// A reaction of a rule store.
 #[derive(Clone, Debug)]
 pub enum Reacting {
-    /// Write to a store of this process, then pass in [`Input::OutgoingAnswered`](crate::Input::OutgoingAnswered).
+    /// Write to a store of this process, then pass in [`Input::OutgoingAnswered`].
     Write {
         /// The request id, which the answer carries.
         outgoing: OutgoingId,
@@ -139,14 +139,14 @@ pub enum Reacting {
         /// The newest revision of the target store that the rules have seen.
         revision: u64,
         /// The paths that the rules have read in the target store. The write is valid only if none of them has changed
-        /// since `revision` ([`Store::has_changed`](crate::Store::has_changed)).
+        /// since `revision` (`Store::has_changed`).
         reads: Vec<Pattern>,
         /// The reason for the write, which subscribers see with the change.
         reason: String,
         /// The subscribers that the change has already passed through.
         cause: Vec<SubscriberId>,
     },
-    /// Call a function, then pass in [`Input::Called`](crate::Input::Called).
+    /// Call a function, then pass in [`Input::Called`].
     Call {
         /// The call id, which the outcome carries.
         outgoing: OutgoingId,
@@ -187,7 +187,7 @@ pub enum Gossip {
     Received {
         /// The link over which the message came.
         link: FeedLinkId,
-        /// The message, as produced by the neighbour's replica in [`Output::Gossip`](crate::Output::Gossip).
+        /// The message, as produced by the neighbour's replica in [`Output::Gossip`].
         bytes: Vec<u8>,
     },
 }
@@ -229,7 +229,7 @@ pub enum Output {
         image: Box<Image>,
     },
     /// Delete the checkpoints and the part of the log that precede the newest routine checkpoint. See
-    /// [`CheckpointRole`](crate::CheckpointRole).
+    /// [`CheckpointRole`](crate::durable::image::CheckpointRole).
     Prune,
     /// A new tree is published: readers see it from now on.
     Published { tree: Snapshot, revision: Revision },

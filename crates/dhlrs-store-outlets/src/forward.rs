@@ -198,7 +198,7 @@ impl Forwards {
             .any(|gaps| gaps.goal.is_some() || gaps.awaits_first_copy())
     }
 
-    /// See [`Store::configure_outlets`](crate::Store::configure_outlets).
+    /// See `Store::configure_outlets`.
     pub fn configure(&mut self, config: &Config, options: OutletOptions) {
         let limit_bytes = config.limits.forward_log_bytes_max;
         let is_limit_set = limit_bytes != FORWARD_LOG_BYTES_MAX;

@@ -86,7 +86,7 @@ pub struct RuleContext<'a> {
 pub struct RuleStore {
     pub(crate) options: RuleOptions,
     /// The reactions per minute to which each rule is slowed. `None`: the default, unless the store has a brake.
-    pub pace: Option<NonZeroU64>,
+    pub(crate) pace: Option<NonZeroU64>,
     /// The rules that were added since a text last began to react. `None`: the text has not changed in this process.
     pub(crate) added_rules: Option<BTreeSet<Text>>,
     pub(crate) own: OwnFacts,
@@ -98,19 +98,19 @@ pub struct RuleStore {
     pub(crate) tests_time: bool,
     /// The warnings about facts that were logged last.
     pub(crate) fact_warnings: Vec<String>,
-    pub functions: Functions,
+    pub(crate) functions: Functions,
     /// The name of the process. `None`: the store has not opened yet.
-    pub node: Option<NodeName>,
+    pub(crate) node: Option<NodeName>,
     /// Whether the store itself is writing. Other writers may only change the rule text and remove records.
     pub(crate) concludes: bool,
     /// Whether the rule text in the store still has to be loaded.
     pub(crate) is_new: bool,
-    pub id: [u8; 16],
+    pub(crate) id: [u8; 16],
     /// The active rules. `None`: the rules have not yet seen all stores that they read.
     pub(crate) reasoner: Option<Box<Reasoner>>,
     /// A pending rule set, activated once every store that it reads has supplied a tree. The flag has the same meaning
-    /// as in [`Happened::Text`].
-    pub next: Option<(Rules, bool)>,
+    /// as in `Happened::Text`.
+    pub(crate) next: Option<(Rules, bool)>,
     /// The stores that the active or the pending rule set reads.
     pub(crate) wanted: BTreeSet<StoreName>,
     pub(crate) sources: Sources,
@@ -129,7 +129,7 @@ pub struct RuleStore {
     /// The types of facts that the active rules read from each store.
     pub(crate) facts: BTreeMap<StoreName, Vec<Facts>>,
     /// The names of the active rules, keyed by the ids that identify the rules in a change's cause.
-    pub rules: BTreeMap<SubscriberId, Text>,
+    pub(crate) rules: BTreeMap<SubscriberId, Text>,
     /// The hash of the active rule text.
     pub(crate) text_hash: u64,
     /// Whether the active rules execute calls or writes in this process.
@@ -139,11 +139,11 @@ pub struct RuleStore {
     /// Whether the rules have not started yet, and will resume from `progress`.
     pub(crate) resumes: bool,
     /// For each source, the revisions that are old history from a catch-up.
-    pub history: BTreeMap<StoreName, CatchUp>,
+    pub(crate) history: BTreeMap<StoreName, CatchUp>,
     /// Whether the rules have processed old revisions from a source store that is still catching up.
     pub(crate) has_history: bool,
     /// Problems of the rule set, such as an unknown time zone, that remain until another rule set is activated.
-    pub problems: Vec<String>,
+    pub(crate) problems: Vec<String>,
     /// Why the changed file was not loaded. `None`: the file was loaded, or another rule set has been written since.
     pub(crate) file_problem: Option<String>,
     /// Why a forwarded rule text was refused. `None`: none was, or another text has been accepted since.
@@ -152,13 +152,13 @@ pub struct RuleStore {
     pub(crate) warnings: Vec<String>,
     pub(crate) inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
-    pub under_way: BTreeMap<OutgoingId, Reaction>,
+    pub(crate) under_way: BTreeMap<OutgoingId, Reaction>,
     pub(crate) calls: VecDeque<WaitingCall>,
     /// Monotonic time in ms at which each call in flight began.
     pub(crate) calls_began_ms: BTreeMap<OutgoingId, u64>,
     pub(crate) call_times: BTreeMap<String, CallTimes>,
     /// The number of workers for each called function that the process does not define.
-    pub workers: BTreeMap<String, usize>,
+    pub(crate) workers: BTreeMap<String, usize>,
     /// The number of functions whose calls were waiting without a worker, at the last input.
     pub(crate) unserved_functions: usize,
     pub(crate) ages: Ages,
@@ -167,10 +167,10 @@ pub struct RuleStore {
     /// `None`: reactions are not assigned to the leader of a strong store.
     pub(crate) leading: Option<Leading>,
     /// The last commit group to which the rules have written.
-    pub commit_group: u64,
+    pub(crate) commit_group: u64,
     /// The time of the last step that was caused only by the clock, if any.
     pub(crate) stepped: Option<Timestamp>,
-    pub now: Time,
+    pub(crate) now: Time,
 }
 
 /// A pending input for the rules, other than a new snapshot of a source.

@@ -20,7 +20,7 @@ pub enum ForwardMode {
     Keep,
 }
 
-/// The options for [`Store::configure_outlets`](crate::Store::configure_outlets).
+/// The options for `Store::configure_outlets`.
 #[derive(Debug)]
 pub struct OutletOptions {
     /// The size limit of each outlet's backlog, in bytes.
@@ -55,7 +55,7 @@ pub struct TopicOptions {
     pub keeps_history: bool,
 }
 
-/// A directory of immutable files. The store calls these methods only inside a [`Work`](crate::Work), one call at a
+/// A directory of immutable files. The store calls these methods only inside a [`Work`](crate::port::work::Work), one call at a
 /// time.
 pub trait Spool: fmt::Debug + Send + Sync {
     /// Writes a file atomically and durably.

@@ -3,7 +3,7 @@
 use dhlrs_wire::Revision;
 use serde::{Deserialize, Serialize};
 
-/// A [`Mirroring`](crate::Mirroring) as the log keeps it.
+/// A `Mirroring` as the log keeps it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MirrorOptions {
     /// The address of the source's store, followed by the fallback addresses.

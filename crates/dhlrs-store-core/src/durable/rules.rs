@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The part of a [`RuleConfig`](crate::RuleConfig) that the log stores in addition to the rule text.
+/// The part of a `RuleConfig` that the log stores in addition to the rule text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleOptions {
     /// The process that executes reactions: a process name, `none`, or `//STORE` for the leader of a strong store.

@@ -4,7 +4,7 @@ pub mod start;
 
 use std::fmt;
 
-/// Provides access to the log files. The store reads them only inside a [`Work`](crate::Work). An error is a
+/// Provides access to the log files. The store reads them only inside a [`Work`](crate::port::work::Work). An error is a
 /// human-readable string.
 pub trait LogSource: fmt::Debug + Send + Sync {
     /// Returns the positions at which a replay can begin, the oldest first. The numbers mean nothing to the caller.
@@ -54,7 +54,7 @@ pub enum LogPiece<'a> {
     /// A chunk of a checkpoint.
     Chunk(&'a [u8]),
     Record(&'a [u8]),
-    /// A committed group of a strong store: the records of [`StrongOutput::Propose`](crate::StrongOutput::Propose).
+    /// A committed group of a strong store: the records of [`StrongOutput::Propose`](crate::port::strong::StrongOutput::Propose).
     Group {
         records: &'a [u8],
     },

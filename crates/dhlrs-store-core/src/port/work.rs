@@ -33,7 +33,7 @@ pub enum Task {
     Replay(RequestId, Box<LogReplay>),
 }
 
-/// The result of a [`Work`], for [`Input::Worked`](crate::Input::Worked).
+/// The result of a [`Work`], for [`Input::Worked`](crate::port::Input::Worked).
 #[derive(Debug)]
 pub struct Worked(pub Done);
 

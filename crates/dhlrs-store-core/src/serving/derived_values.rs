@@ -21,7 +21,7 @@ pub struct Deriving<'a> {
 }
 
 impl Deriving<'_> {
-    /// See [`Store::define`](crate::Store::define).
+    /// See `Store::define`.
     pub fn define(&mut self, derived: Derived) -> Result<(), DefinitionError> {
         let key = self.derivations.define(derived)?;
         if self.state.is_open() {
@@ -31,7 +31,7 @@ impl Deriving<'_> {
         Ok(())
     }
 
-    /// See [`Store::undefine`](crate::Store::undefine).
+    /// See `Store::undefine`.
     pub fn undefine(&mut self, path: &Path<'_>) -> bool {
         let Some(list) = self.derivations.undefine(path, &mut self.state.head.bag) else {
             return false;

@@ -90,7 +90,7 @@ impl Deadlines {
         self.schedule.iter().map(|(id, _)| id)
     }
 
-    /// Like [`ids`](Self::ids), from the first id above `after`.
+    /// Like `ids`, from the first id above `after`.
     pub fn ids_after(&self, after: Option<NodeId>) -> impl Iterator<Item = NodeId> {
         let start = after.map_or(Unbounded, Excluded);
         self.schedule.entries_from(start).map(|(id, _)| id)

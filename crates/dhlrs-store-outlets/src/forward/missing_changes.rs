@@ -71,7 +71,7 @@ impl Forwarding<'_> {
         Some((own, self.state))
     }
 
-    /// See [`Store::lacking`](crate::Store::lacking). `lacks_events`: a neighbour has events that this replica lacks.
+    /// See `Store::lacking`. `lacks_events`: a neighbour has events that this replica lacks.
     pub fn lacking(
         &mut self,
         publication: usize,
@@ -89,7 +89,7 @@ impl Forwarding<'_> {
         Some(lacking)
     }
 
-    /// See [`Store::note_topic`](crate::Store::note_topic).
+    /// See `Store::note_topic`.
     pub fn note_topic(&mut self, publication: usize, finding: TopicFinding) {
         let Some((Publishing { outlet, .. }, state)) = self.publishing(publication) else {
             return;
@@ -118,7 +118,7 @@ impl Forwarding<'_> {
         outlet.log_gaps(state);
     }
 
-    /// See [`Store::unpublished`](crate::Store::unpublished).
+    /// See `Store::unpublished`.
     pub fn unpublished(
         &mut self,
         publication: usize,

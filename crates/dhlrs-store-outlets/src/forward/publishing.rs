@@ -362,7 +362,7 @@ impl Publishing {
 }
 
 impl Forwarding<'_> {
-    /// See [`Store::publish`](crate::Store::publish).
+    /// See `Store::publish`.
     pub fn publish(&mut self, publications: &[Publication]) -> Result<(), StoreError> {
         let wrong = |what| Err(StoreError::new(StoreErrorKind::Config, what));
         if publications.len() > PUBLICATIONS_MAX {

@@ -280,7 +280,7 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// [`Unavailable`](RefusalKind::Unavailable) if a part of the store cannot be read now.
+    /// [`Unavailable`](dhlrs_wire::RefusalKind::Unavailable) if a part of the store cannot be read now.
     pub fn named_blobs(&mut self) -> Result<BTreeSet<BlobHash>, Refusal> {
         named_blobs(&mut self.state, &self.serving, &self.kind)
     }

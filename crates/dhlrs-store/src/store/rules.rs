@@ -63,7 +63,7 @@ impl Store {
         self.kind.rules()?.fence()
     }
 
-    /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`].
+    /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`](crate::Source).
     pub fn note_catch_up(&mut self, source: &StoreName, catch_up: CatchUp) {
         if let Kind::RuleStore(own) = &mut self.kind {
             own.note_catch_up(source, catch_up);

@@ -92,7 +92,7 @@ impl Store {
         self.serving.forwards.set_shard(shard);
     }
 
-    /// Drops the oldest changes until [`Footprint::window_bytes`] is at most `bytes`.
+    /// Drops the oldest changes until [`window_bytes`](crate::Footprint::window_bytes) is at most `bytes`.
     pub fn shrink_window(&mut self, bytes: u64) {
         self.serving
             .watches
@@ -216,7 +216,7 @@ impl Store {
     }
 
     /// Registers the stores of the process, each with the stores that its rules read. If any rules read this store, the
-    /// store sends its tree through [`Output::Shown`].
+    /// store sends its tree through [`Output::Shown`](crate::Output::Shown).
     pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
         self.use_catalog(Arc::new(StoreCatalog::new(stores.clone(), BTreeSet::new())));
     }
@@ -270,7 +270,7 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// [`NoBlob`](RefusalKind::NoBlob) if a download names another file than the bag node does.
+    /// [`NoBlob`](dhlrs_wire::RefusalKind::NoBlob) if a download names another file than the bag node does.
     pub fn check_file(
         &mut self,
         source: &NodeName,
