@@ -1,5 +1,5 @@
 # The program with all transports, and curl for health checks. No container engine has run this file.
-#   docker build --build-arg DHLRS_COMMIT="$(git rev-parse HEAD)" -t dhlrs:0.1.3 .
+#   docker build --build-arg DHLRS_COMMIT="$(git rev-parse HEAD)" -t dhlrs:0.2.0 .
 
 FROM rust:1.100-bookworm AS build
 ARG DHLRS_COMMIT

@@ -2,7 +2,7 @@
 name: shop
 
 x-member: &member
-  image: dhlrs:0.1.3
+  image: dhlrs:0.2.0
   # The image is built locally, and is in no public registry.
   pull_policy: never
   command:

@@ -28,7 +28,7 @@ spec:
   containers:
     - name: restore
       # Put the name of your registry in front.
-      image: dhlrs:0.1.3
+      image: dhlrs:0.2.0
       command: [sleep, infinity]
       securityContext:
         allowPrivilegeEscalation: false

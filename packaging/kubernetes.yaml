@@ -65,7 +65,7 @@ spec:
       containers:
         - name: shop
           # Put the name of your registry in front.
-          image: dhlrs:0.1.3
+          image: dhlrs:0.2.0
           # `command` would replace the init of the image.
           args:
             - dhlrs
