@@ -116,6 +116,9 @@ pub struct Source {
     pub revision: u64,
     /// Whether other processes hold replicas of the store, or of a store that its rules read.
     pub is_replicated: bool,
+    /// Whether this is a strong store that has not caught up since its start. Its tree may be older than one that an
+    /// earlier process has seen.
+    pub is_replaying: bool,
     /// The revisions that are new in `tree`, the oldest first.
     pub revised: Vec<Revised>,
     /// When the store was last up to date. `None`: the store depends on no mirror.

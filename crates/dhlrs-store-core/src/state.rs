@@ -208,6 +208,7 @@ impl State {
             tree: self.published.tree.clone(),
             revision: self.published.revision,
             is_replicated: false,
+            is_replaying: false,
             revised: Vec::new(),
         }
     }

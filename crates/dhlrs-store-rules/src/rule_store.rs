@@ -239,6 +239,17 @@ impl RuleStore {
 
     /// Queues the new revisions and the tree of a store that the rules read.
     pub fn source(&mut self, now: Time, source: Source) {
+        // A member replays its log at each start, and the rules of a fixed node would react to that history again.
+        if source.is_replaying && self.sources.newest_revision(&source.store).is_none() {
+            let mut logged = self.progress.iter().flat_map(|own| &own.revisions);
+            let is_past = match logged.find(|(store, _)| store == source.store.as_str()) {
+                Some((_, revision)) => source.revision < *revision,
+                None => self.options.reacts.is_some() && self.leading.is_none() && self.reacts(),
+            };
+            if is_past {
+                return;
+            }
+        }
         let resumed = self.progress.as_ref().filter(|_| self.resumes);
         self.sources.push(now, source, resumed);
     }

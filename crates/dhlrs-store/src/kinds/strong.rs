@@ -45,6 +45,8 @@ pub(crate) struct Strong {
     pub(crate) rights: Rights,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
+    /// Whether the member has had all committed revisions at some time since its start.
+    pub(crate) has_caught_up: bool,
     /// A human-readable description of the Raft group's state.
     pub(crate) state: String,
     /// The member's last report, if any.
@@ -63,6 +65,7 @@ impl Strong {
             rights: Rights::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),
+            has_caught_up: false,
             state: "starting".to_owned(),
             report: None,
         }

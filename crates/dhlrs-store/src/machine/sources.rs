@@ -38,6 +38,7 @@ pub(crate) fn source(state: &State, serving: &Serving, kind: &Kind) -> Option<So
             Kind::RuleStore(own) => own.reads_replicas(),
             kind => matches!(kind.name(), KindName::Replicated | KindName::Strong),
         },
+        is_replaying: kind.strong().is_some_and(|strong| !strong.has_caught_up),
         revised: serving.readers.backlog.to_vec(),
         ..state.published_source()
     })

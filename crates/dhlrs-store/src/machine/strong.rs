@@ -30,6 +30,7 @@ use crate::machine::expiry::take_over_expiry;
 use crate::machine::notify::release;
 use crate::machine::requests::take_request;
 use crate::machine::rights::confirm_rights;
+use crate::machine::sources::show;
 use crate::machine::writing::Writer;
 use crate::serving::Serving;
 
@@ -42,6 +43,9 @@ pub(crate) fn take_strong(
     let Some(strong) = writer.kind.strong_mut() else {
         return;
     };
+    let is_current = matches!(&input, StrongInput::Confirmed { .. })
+        || matches!(&input, StrongInput::Report(report) if report.phase == PartPhase::Running);
+    let ends_replay = is_current && !std::mem::replace(&mut strong.has_caught_up, true);
     match input {
         StrongInput::Leads { lead } => begin_lead(writer, now, lead, out),
         StrongInput::Follows { leader } => follow(writer, now, Role::Follows(leader), out),
@@ -81,6 +85,9 @@ pub(crate) fn take_strong(
             strong.group = facts;
             update_outlets(writer, out);
         }
+    }
+    if ends_replay {
+        show(writer.state, writer.serving, writer.kind, Vec::new(), out);
     }
 }
 

@@ -64,6 +64,41 @@ fn the_leader_begins_to_react_and_holds_the_existing_matches() {
 }
 
 #[test]
+fn a_fixed_member_does_not_react_to_the_replay_of_its_log() {
+    let site = Site::new();
+    let rules = r#"fact Job(open) at "shop/jobs.{id}" fact Tally(id, n) key id
+        rule "first" when not Tally() then put Tally(id: "all", n: 0)
+        rule "count" per j when j: Job(open == true) t: Tally() then set t.n = t.n + 1
+        rule "send" when j: Job(open == true) then call send(id: j.id)"#;
+    site.world.file("jobs.rules", rules);
+    let start = |more: &[&str]| {
+        let member = site.spawn(site.serve(&[&["--size", "1"], more].concat()));
+        member.ready();
+        member
+    };
+    let run = |member: &Member, line: &str| site.dhlrs_at(member, &Vec::from_iter(line.split(' ')));
+    let open_and_close = |member: &Member, id: &str| {
+        for open in [true, false] {
+            run(member, &format!("set //shop/jobs.{id}.open {open}")).ok();
+        }
+    };
+    open_and_close(&start(&[]), "before");
+    // No worker fetches the calls, so they all stay pending.
+    for count in 1..=3 {
+        let member = start(&["--store", "desk=rules:jobs.rules,reacts=here"]);
+        run(&member, "wait //desk/Tally.all").ok();
+        open_and_close(&member, &format!("j{count}"));
+        let pending = || run(&member, "export //desk/pending.send").out;
+        until("the call is saved", || {
+            pending().contains(&format!("j{count}"))
+        });
+        let calls = serde_json::from_str::<serde_json::Value>(&pending()).unwrap();
+        assert_eq!(calls.as_object().unwrap().len(), count, "{calls}");
+        run(&member, &format!("wait //desk/Tally.all.n {count}")).ok();
+    }
+}
+
+#[test]
 fn reactions_over_a_replica_are_refused_without_the_option_unless_they_are_saved() {
     let world = World::new();
     world.file("all.rules", format!("{FACTS}{BILL}"));
