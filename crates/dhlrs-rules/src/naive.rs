@@ -7,7 +7,7 @@ mod compare;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use dhlrs_bag::{List, Text, Timestamp, Value};
-use dhlrs_expr::{Expression, Field, Scope, alike, convert, is_nan, row_order, total_order};
+use dhlrs_expr::{Expression, Field, Scope, alike, convert, row_order, total_order};
 
 use crate::{
     Functions, Rules,
@@ -259,17 +259,15 @@ impl<'a> Naive<'a> {
             None => vec![Value::Bool(true); facts.len()],
         };
         values.sort_by(total_order);
-        let is_number =
-            |value: &&Value| matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_));
-        let numbers = values.iter().filter(is_number);
+        let number = |value: &Value| convert(value.clone(), crate::FieldKind::Number);
+        let numbers = values.iter().filter_map(number);
         let mut sum = ExactSum::default();
-        numbers.clone().for_each(|number| sum.add(number, true));
+        numbers.clone().for_each(|number| sum.add(&number, true));
         let result = match take.reducer {
             Reducer::Count => Some(Value::Int(values.len() as i64)),
             Reducer::Sum => sum.value(),
             Reducer::Avg => sum.average(numbers.count() as u64),
-            Reducer::Min => values.into_iter().find(|value| !is_nan(value)),
-            Reducer::Max => values.into_iter().rfind(|value| !is_nan(value)),
+            Reducer::Min | Reducer::Max => take.reducer.extreme(values.iter()),
             Reducer::List if values.is_empty() => None,
             Reducer::List => List::new(values).ok().map(Value::List),
         };

@@ -101,8 +101,8 @@ fn example(id: &str, value: &Value, problem: MismatchKind) -> Text {
             "{shown}{at}{id} is neither seconds nor a text like \"5m\", so the rule reacts without a delay"
         ),
         MismatchKind::Comparison(kind) => format!(
-            "the {own} {shown}{at}{id} is compared with a value of type {}, so it is neither equal to, less than \
-             nor greater than that value; declare the field's type in its `fact` line",
+            "the {own} {shown}{at}{id} is compared with a value of type {}, which it never equals; \
+             declare the field's type in its `fact` line",
             kind.name()
         ),
     })

@@ -8,7 +8,7 @@ use std::{
 };
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, Text, Value};
-use dhlrs_expr::{alike, hash_value, is_nan, row_order, total_order};
+use dhlrs_expr::{alike, convert, hash_value, is_nan, number_beside, row_order, total_order};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smallvec::SmallVec;
@@ -117,10 +117,13 @@ impl Groups {
             self.kept_values -= state.kept_values();
             match &take.of {
                 Some(of) => fact.read(of, |value| {
-                    if is_added && matches!(state, Reduced::Sum { .. }) {
+                    if !matches!(state, Reduced::Sum { .. }) {
+                        state.count(value, is_added);
+                    } else if let Some(number) = convert(value.clone(), FieldKind::Number) {
+                        state.count(&number, is_added);
+                    } else if is_added {
                         of.note_if_text(value, &fact);
                     }
-                    state.count(value, is_added);
                 }),
                 None => state.count(&Value::Bool(true), is_added),
             }
@@ -321,7 +324,6 @@ impl Reduced {
         }
         let count = match self {
             Self::Count(count) => count,
-            Self::Sum { .. } if !FieldKind::Number.has(value) => return,
             Self::Sum { sum, count } => {
                 sum.add(value, is_added);
                 count
@@ -351,12 +353,7 @@ impl Reduced {
             Self::Sum { sum, .. } if reducer == Reducer::Sum => sum.value(),
             Self::Sum { sum, count } => sum.average(*count),
             Self::Values { values, .. } if reducer != Reducer::List => {
-                let values = values.keys().map(|value| &value.0);
-                let mut ordered = values.filter(|value| !is_nan(value));
-                match reducer {
-                    Reducer::Min => ordered.next().cloned(),
-                    _ => ordered.next_back().cloned(),
-                }
+                reducer.extreme(values.keys().map(|value| &value.0))
             }
             Self::Values { count: 0, .. } => None,
             Self::Values { values, count } => {
@@ -369,6 +366,26 @@ impl Reduced {
             }
         };
         result.unwrap_or_default()
+    }
+}
+
+impl Reducer {
+    /// Returns the minimum or the maximum of sorted values. Beside a number, a string counts only as a number.
+    pub(crate) fn extreme<'a>(
+        self,
+        sorted: impl DoubleEndedIterator<Item = &'a Value>,
+    ) -> Option<Value> {
+        let mut sorted = sorted.filter(|value| !is_nan(value));
+        let least = sorted.next()?;
+        let mut greatest = sorted.rev().peekable();
+        let is_mixed = |value: &&Value| FieldKind::Number.has(least) && value.as_text().is_some();
+        let texts = std::iter::from_fn(|| greatest.next_if(is_mixed));
+        let numbers = Vec::from_iter(texts.filter_map(|text| number_beside(text, least)));
+        let candidates = numbers.iter().chain([least]).chain(greatest.next());
+        match self {
+            Self::Min => candidates.min_by(|a, b| total_order(a, b)).cloned(),
+            _ => candidates.max_by(|a, b| total_order(a, b)).cloned(),
+        }
     }
 }
 

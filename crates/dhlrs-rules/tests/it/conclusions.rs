@@ -227,6 +227,33 @@ fn groups_follow_their_facts() {
 }
 
 #[test]
+fn aggregates_read_numeric_strings_among_numbers() {
+    let mut reasoner = reasoner(
+        r#"
+        fact Order(amount) at "shop/orders.*"
+        fact All(id, total, least, most) key id
+        rule "all" when t: from Order() take total = sum(amount), least = min(amount), most = max(amount)
+        then emit All(id: "a", total: t.total, least: t.least, most: t.most)
+        "#,
+    );
+    let mut step = |changes| reasoner.step(Timestamp::from_ns(0), changes);
+    let orders = Changes::new()
+        .put("Order", "1", [5.into()])
+        .put("Order", "2", ["3".into()])
+        .put("Order", "3", [100.into()])
+        .put("Order", "4", ["none".into()]);
+    follows(&step(orders), &["All.a: nothing -> a 108 3 100"]);
+    follows(
+        &step(Changes::new().put("Order", "2", ["700".into()])),
+        &["All.a: a 108 3 100 -> a 805 5 700"],
+    );
+    follows(
+        &step(Changes::new().remove("Order", "1").remove("Order", "3")),
+        &["All.a: a 805 5 700 -> a 700 700 none"],
+    );
+}
+
+#[test]
 fn rule_that_matches_too_much_stops_alone() {
     let mut reasoner = reasoner(
         r#"

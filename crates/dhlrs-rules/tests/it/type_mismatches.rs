@@ -47,10 +47,18 @@ fn texts_in_arithmetic_and_in_sums() {
         "m: Meter(reading * 2 > 1)",
         "m: Meter(9 - reading > 1)",
         "m: Meter(-reading > 1)",
+    ] {
+        assert_eq!(mismatches("", conditions, "7"), expected, "{conditions}");
+    }
+    for conditions in [
         "t: from Meter() take total = sum(reading)",
         "t: from Meter() take mean = avg(reading)",
     ] {
-        assert_eq!(mismatches("", conditions, "7"), expected, "{conditions}");
+        assert!(mismatches("", conditions, "7").is_empty(), "{conditions}");
+        assert_eq!(
+            mismatches("", conditions, "low"),
+            [r#"Meter.reading: the text "low" at m1 cannot be converted to number"#]
+        );
     }
 }
 
