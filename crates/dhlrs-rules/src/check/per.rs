@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_expr::{Expression, Field, Namespace};
 
+use super::writes::{fields, tests};
 use super::{Checked, Checker, conditions::names, names::place_of};
 use crate::{
     MistakeKind, Origin,
@@ -72,6 +73,9 @@ impl Checker<'_> {
                 }
             });
         }
+        if !rule.waits() {
+            fields.extend(self.untested_stamps(rule));
+        }
         if fields.is_empty() {
             return;
         }
@@ -96,6 +100,26 @@ impl Checker<'_> {
             rule.name
         );
         self.refuse_if_new(MistakeKind::Place, rule.at, message);
+    }
+
+    /// Returns the stamps that no condition tests. Their author may expect a call for each message.
+    fn untested_stamps(&self, rule: &Rule) -> Vec<String> {
+        let tests = rule.conditions.iter().flat_map(|own| tests(&own.what));
+        let tested = Vec::from_iter(tests.flat_map(fields));
+        let mut stamps = Vec::new();
+        for (place, matched) in (0..).zip(&rule.places) {
+            let (Holds::Fact(fact), Some(name)) = (matched.holds, &matched.name) else {
+                continue;
+            };
+            for (index, field) in (0..).zip(&self.types[fact].fields) {
+                if matches!(&field.origin, Origin::Path(path) if path.as_str().ends_with("?at"))
+                    && !(tested.iter()).any(|own| (own.place, own.index) == (place, index))
+                {
+                    stamps.push(format!("{name}.{}", field.name));
+                }
+            }
+        }
+        stamps
     }
 
     /// The name of a field, such as `t.level`. `None`: the field identifies its fact, so `per` makes no difference.

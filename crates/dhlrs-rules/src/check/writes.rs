@@ -233,7 +233,7 @@ impl Scope for NoFacts {
     fn fault(&self) {}
 }
 
-fn fields(expression: &Expression) -> Vec<Field> {
+pub(super) fn fields(expression: &Expression) -> Vec<Field> {
     let mut fields = Vec::new();
     expression.visit(&mut |part| {
         if let Expression::Field(field) = part {
@@ -266,7 +266,7 @@ const fn select(test: &Test) -> Option<&Select> {
     }
 }
 
-fn tests(test: &Test) -> &[Expression] {
+pub(super) fn tests(test: &Test) -> &[Expression] {
     match test {
         Test::If(tests) => tests,
         other => select(other).map_or(&[], |select| &select.tests),

@@ -48,14 +48,19 @@ fn a_call_or_a_delay_with_a_changing_field_is_refused_with_both_spellings() {
         (
             "when b: Bin() then call f(id: b.id, kg: b.kg + 1)",
             "b",
-            "b.kg",
+            "b.at, b.kg",
         ),
+        ("when b: Bin(kg > 9) then call f(id: b.id)", "b", "b.at"),
         (
             "when b: Bin() then call f(kg: b.kg, at: b.at)",
             "b",
             "b.at, b.kg",
         ),
-        ("when b: Bin() o: Out() then call f(v: o.v)", "b, o", "o.v"),
+        (
+            "when b: Bin() o: Out() then call f(v: o.v)",
+            "b, o",
+            "b.at, o.v",
+        ),
         (
             "after 1m when b: Bin() then put Out(id: b.id, v: b.kg)",
             "b",
@@ -77,7 +82,8 @@ fn a_call_or_a_delay_with_a_changing_field_is_refused_with_both_spellings() {
     let error = parse("when b: Bin() Out() then call f(kg: b.kg)").unwrap_err();
     assert!(error.to_string().contains("without a variable"), "{error}");
     for rule in [
-        "when b: Bin(kg > 9) then call f(id: b.id)",
+        "when b: Bin(at < now - 5m) then call f(id: b.id)",
+        "after 1m when b: Bin(kg > 9) then call f(id: b.id)",
         "when o: Out() then call f(id: o.id)",
         "when b: Bin() then log b.kg",
         "when b: Bin() then call f(kg: b.kg) into Out(id: b.id, v: answer.v)",
