@@ -128,7 +128,7 @@ pub enum Command {
     /// Stores a resolver's result as ordinary, writable bag nodes
     #[command(after_help = examples::MATERIALISE)]
     Materialise(EditArgs),
-    /// Moves a bag node to another path in the same store
+    /// Moves a bag node to another path, or to another store of its node
     #[command(after_help = examples::MV, alias = "move")]
     Mv(MoveArgs),
     /// Changes the label of a bag node

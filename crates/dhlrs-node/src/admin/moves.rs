@@ -5,6 +5,9 @@
 //!
 //! If a move removed first, a refusal of the target would have to recreate the original, which would overrule its offline
 //! edits.
+//!
+//! A restored node does not repeat a move whose removal comes back from a replica. The copy may still come back from a
+//! replica of the target, and a second copy would overrule the edits that were made there.
 
 mod steps;
 
