@@ -37,7 +37,7 @@ use crate::process::shard::Shard;
 /// its fields.
 ///
 /// A call fails with [`BadValue`](ClusterErrorKind::BadValue) if its key would be read back as another key, as
-/// `Some("null")` would be read as `None`.
+/// `Some("null")` would be read as `None`, or if it contains a `HashMap` or a `HashSet`.
 pub struct DHashMap<K = String, V = String> {
     place: MapPlace,
     types: PhantomData<fn(K) -> V>,
@@ -83,22 +83,14 @@ impl MapPlace {
     fn key(&self, key: &impl Serialize) -> Result<Key, ClusterError> {
         let json = serde_json::to_value(key).map_err(ClusterError::bad_value)?;
         (self.check_key)(&json)?;
-        let (process, label) = (&self.member.process, Key::of(&json));
-        if label
-            .text
-            .as_ref()
-            .unwrap_or(&label.label)
-            .starts_with(['[', '{'])
-            && hash_order::has_hash_order(key)
-        {
-            process.key_warning.call_once(|| {
-                process.warn(&format!(
-                    "a key of {} contains a HashMap or a HashSet, so equal keys count as different: use a BTreeMap or a BTreeSet",
-                    self.path
-                ));
-            });
+        if (json.is_array() || json.is_object()) && hash_order::has_hash_order(key) {
+            let message = format!(
+                "a key of {} must not contain a HashMap or a HashSet, whose order is random: use a BTreeMap or a BTreeSet",
+                self.path
+            );
+            return Err(ClusterError::new(ClusterErrorKind::BadValue, message));
         }
-        Ok(label)
+        Ok(Key::of(&json))
     }
 }
 

@@ -8,7 +8,7 @@ pub(crate) mod session;
 pub(crate) mod shard;
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, Once};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use dhlrs_node::PublicKey;
@@ -53,7 +53,6 @@ pub(crate) struct Process {
     pub(crate) reporter: Reporter,
     /// The problems of the primitives, for the status.
     pub(crate) problems: Mutex<Vec<Problem>>,
-    pub(crate) key_warning: Once,
     /// The paths of the maps that were searched for both plain and sharded keys.
     pub(crate) searched_maps: Mutex<BTreeSet<String>>,
     pub(crate) phase: watch::Sender<Phase>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path as FilePath, PathBuf};
-use std::sync::{Arc, Mutex, Once};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_engine::ClusterNames;
@@ -327,7 +327,6 @@ impl Prepared {
             claims: Claims::new(),
             turns: dhlrs_node::UpdateQueues::default(),
             problems: Mutex::default(),
-            key_warning: Once::new(),
             searched_maps: Mutex::default(),
             phase: watch::Sender::default(),
             is_isolated: config.is_isolated,

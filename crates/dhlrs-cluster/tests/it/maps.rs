@@ -275,7 +275,7 @@ async fn compute_sets_or_keeps_a_time_to_live() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_with_a_hash_map_cause_one_warning() {
+async fn a_key_with_a_hash_map_is_refused() {
     #[derive(Serialize, serde::Deserialize)]
     enum Query {
         Sorted(BTreeMap<u8, u8>),
@@ -286,14 +286,15 @@ async fn keys_with_a_hash_map_cause_one_warning() {
     let hashed = || Query::Hashed {
         parameters: [(1, 2)].into(),
     };
-    for (key, warnings) in [
-        (Query::Sorted([(1, 2)].into()), 0),
-        (hashed(), 1),
-        (hashed(), 1),
+    let sorted = || Query::Sorted([(1, 2)].into());
+    map.insert(sorted(), 1).await.unwrap();
+    for error in [
+        map.insert(hashed(), 2).await.unwrap_err(),
+        map.get(hashed()).await.unwrap_err(),
     ] {
-        map.insert(key, 1).await.unwrap();
-        assert_eq!(lab.reports("BTreeMap"), warnings);
+        assert_eq!(error.kind(), ClusterErrorKind::BadValue);
     }
+    assert_eq!(map.get(sorted()).await.unwrap(), Some(1));
 }
 
 #[tokio::test(start_paused = true)]
