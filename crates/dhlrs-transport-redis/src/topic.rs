@@ -23,6 +23,10 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 const PUBLISHED_RECORDS: u64 = 1_000_000;
 /// No trimmed publication has more records, so a longer one is a history that an earlier release has left unmarked.
 const TRIMMED_RECORDS_MAX: i64 = 1_010_000;
+/// Other stores may consume the same commands, so executed ones stay for this time, as on other brokers.
+const COMMANDS_MS: u64 = 7 * 24 * 3_600_000;
+/// The approximate length beyond which a stream loses its executed commands earlier. Redis keeps them in memory.
+const COMMAND_RECORDS: i64 = 100_000;
 
 pub(crate) struct RedisTopic {
     names: Arc<Names>,
@@ -63,8 +67,7 @@ impl RedisTopic {
         let names = Names::new(url)?;
         let (session, info) = server::primary(url, options).await?;
         let mut warnings = server::check(url, &info, keeps)?;
-        let stream = stream_info(&session, &names).await?.unwrap_or_default();
-        let is_long = matches!(stream.get("length"), Some(redis::Value::Int(length)) if *length > TRIMMED_RECORDS_MAX);
+        let is_long = length(&session, &names).await? > TRIMMED_RECORDS_MAX;
         let is_history = url.history() || keeps == Keeps::Publication && is_long;
         if is_history {
             warnings.extend(retention::mark_history(&session, &names).await?);
@@ -123,6 +126,14 @@ pub(crate) async fn end(session: &Session, names: &Names) -> Result<Id, Transpor
     let id = info.remove("last-generated-id").and_then(bytes);
     id.and_then(|id| Id::parse(&text(id)))
         .ok_or_else(|| session.malformed("XINFO"))
+}
+
+async fn length(session: &Session, names: &Names) -> Result<i64, TransportError> {
+    let stream = stream_info(session, names).await?.unwrap_or_default();
+    Ok(match stream.get("length") {
+        Some(redis::Value::Int(length)) => *length,
+        _ => 0,
+    })
 }
 
 /// Returns the fields of `XINFO STREAM`. `None`: there is no stream.
@@ -201,14 +212,20 @@ impl Topic for RedisTopic {
     }
 
     async fn trim(&self, before: &Position) -> Result<(), TransportError> {
-        let before = self.id(before)?.to_string();
-        if self.keeps == Keeps::Commands && !self.may_drop_commands(&before).await? {
-            return Ok(());
-        }
+        let (id, session) = (self.id(before)?, self.session()?);
+        let before = id.to_string();
         let mut command = redis::cmd("XTRIM");
-        command.arg(&self.names.stream).arg("MINID").arg("=");
-        self.session()?.ask(command.arg(before)).await?;
-        Ok(())
+        command.arg(&self.names.stream).arg("MINID");
+        if self.keeps != Keeps::Commands {
+            command.arg(before);
+        } else if !self.may_drop_commands(&before).await? {
+            return Ok(());
+        } else if let excess @ 1.. = length(session, &self.names).await? - COMMAND_RECORDS {
+            command.arg("~").arg(before).arg("LIMIT").arg(excess);
+        } else {
+            command.arg(id.time_ms.saturating_sub(COMMANDS_MS));
+        }
+        session.ask(&command).await.map(drop)
     }
 
     async fn newest(&self) -> Result<Position, TransportError> {

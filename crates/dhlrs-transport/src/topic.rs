@@ -82,7 +82,7 @@ pub trait Topic: Send + Sync {
     async fn latest(&self) -> Result<Box<dyn Records>, TransportError>;
 
     /// Deletes the records before `before`. The record at that position stays. A topic that was opened for
-    /// [`Commands`](Keeps::Commands) may keep all records, if it is a history or a publication.
+    /// [`Commands`](Keeps::Commands) may keep any of them, because other readers may need them.
     ///
     /// # Errors
     ///

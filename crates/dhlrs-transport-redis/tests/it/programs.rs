@@ -155,11 +155,12 @@ async fn a_publisher_without_the_option_does_not_trim_a_history() {
 }
 
 #[tokio::test]
-async fn a_consumer_trims_only_commands_that_are_no_history() {
+async fn a_consumer_trims_only_old_commands_that_are_no_history() {
     let Some(server) = server::with(&[]) else {
         return;
     };
-    for (name, kept) in [("commands", 1), ("history", 3), ("published", 3)] {
+    for (name, kept) in [("commands", 3), ("history", 4), ("published", 4)] {
+        let _: String = ask(&server, &["XADD", name, "1-0", "subject", "ancient"]).await;
         let consumer = open(&server, name, Keeps::Commands).await;
         let publisher = open(&server, name, Keeps::Publication).await;
         for _ in 0..3 {
@@ -179,6 +180,23 @@ async fn a_consumer_trims_only_commands_that_are_no_history() {
             .await
             .unwrap();
         assert_eq!(ask::<u64>(&server, &["XLEN", name]).await, kept, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_long_stream_of_commands_loses_only_its_executed_excess() {
+    let Some(server) = server::with(&["--appendonly", "no"]) else {
+        return;
+    };
+    let fill = "for n = 1, 103000 do redis.call('XADD', KEYS[1], '1-' .. n, 'data', '7') end";
+    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
+    let mut command = redis::cmd("EVAL");
+    command.arg(&[fill, "1", "in"]);
+    command.exec(&mut client.get_connection().unwrap()).unwrap();
+    let consumer = open(&server, "in", Keeps::Commands).await;
+    for (executed, kept) in [("1001@1", 102_000), ("103000@1", 100_000)] {
+        consumer.trim(&executed.parse().unwrap()).await.unwrap();
+        assert_eq!(ask::<u64>(&server, &["XLEN", "in"]).await, kept);
     }
 }
 
