@@ -19,8 +19,9 @@ use tracing::warn;
 
 use crate::command::{Command, check_entry};
 use crate::event;
+use crate::losses::Loss;
 use crate::structured::check_subject;
-use crate::task::{CHECK_EVERY, End, Progress, TopicTask};
+use crate::task::{CHECK_EVERY, End, Ended, Progress, TopicTask};
 
 /// The maximum number of commands in flight.
 const BATCH_RECORDS_MAX: usize = 64;
@@ -45,10 +46,18 @@ const REFUSED_BYTES_MAX: usize = 1_024;
 const REFUSED_KEY_BYTES_MAX: usize = 900;
 
 /// Executes commands until something fails.
-pub(crate) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
-    match Session::begin(task, progress).await {
-        Ok(session) => session.run(progress).await,
-        Err(end) => end,
+pub(crate) async fn run(task: &TopicTask, progress: &mut Progress) -> Ended {
+    let mut session = Session::begin(task, progress).await?;
+    loop {
+        progress.losses.forget_old(task).await;
+        let (batch, is_last) = session.next(progress).await?;
+        session.check_if_due().await?;
+        let count = batch.len() as u64;
+        session.execute(batch, progress).await?;
+        progress.records += count;
+        progress.position = session.noted.clone().unwrap_or_default();
+        session.trim().await?;
+        task.report_running(progress, is_last).await?;
     }
 }
 
@@ -149,30 +158,6 @@ impl<'a> Session<'a> {
         })
     }
 
-    async fn run(mut self, progress: &mut Progress) -> End {
-        loop {
-            let (batch, is_last) = match self.next().await {
-                Ok(batch) => batch,
-                Err(error) => return error.into(),
-            };
-            if let Err(end) = self.check_if_due().await {
-                return end;
-            }
-            let count = batch.len() as u64;
-            if let Err(end) = self.execute(batch, progress).await {
-                return end;
-            }
-            progress.records += count;
-            progress.position = self.noted.clone().unwrap_or_default();
-            if let Err(end) = self.trim().await {
-                return end;
-            }
-            if let Err(end) = self.task.report_running(progress, is_last).await {
-                return end;
-            }
-        }
-    }
-
     /// Ends the session if the topic has been replaced since its commands were executed.
     async fn check_if_due(&mut self) -> Result<(), End> {
         if Instant::now() < self.check_at {
@@ -194,20 +179,16 @@ impl<'a> Session<'a> {
     /// Redis keeps a stream for ever, so executed records are trimmed periodically.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
-        if !is_due || !self.is_redis() {
-            return Ok(());
+        if let Some(known) = self.known.as_ref().filter(|_| is_due && self.is_redis()) {
+            self.topic.trim(known).await?;
+            self.trimmed_at = Instant::now();
         }
-        self.trimmed_at = Instant::now();
-        let noted = self.noted.as_deref().map(str::parse::<Position>);
-        match noted {
-            Some(Ok(position)) => Ok(self.topic.trim(&position).await?),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 
     /// Waits for commands, and takes as many as are available and may be in flight. Also returns whether the topic
     /// has no more commands. Stops waiting when a check is due.
-    async fn next(&mut self) -> Result<(Vec<Taken>, bool), TransportError> {
+    async fn next(&mut self, progress: &mut Progress) -> Result<(Vec<Taken>, bool), End> {
         let mut batch: Vec<Taken> = Vec::new();
         let mut bytes = 0;
         while batch.len() < BATCH_RECORDS_MAX && bytes < BATCH_BYTES_MAX {
@@ -239,8 +220,9 @@ impl<'a> Session<'a> {
                 }
                 Reading::End if !batch.is_empty() => return Ok((batch, true)),
                 Reading::Gap => {
-                    let (store, topic) = (&self.task.store, &self.task.url);
-                    warn!(%store, %topic, "the topic has dropped commands before they were read");
+                    let why =
+                        "the topic has dropped commands before they were read: send them again";
+                    progress.losses.report(self.task, Loss::Gap, "", why).await;
                 }
                 _ => {}
             }

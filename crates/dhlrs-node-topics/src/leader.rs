@@ -1,13 +1,11 @@
 //! The topics of a strong store. Only its leader uses them.
 
-use std::convert::Infallible;
-
 use dhlrs_node_core::internal::Shared;
 use dhlrs_path::StoreName;
 use dhlrs_wire::PartPhase;
 use tokio::time::{Duration, sleep};
 
-use crate::task::{End, Progress, TopicTask};
+use crate::task::{End, Ended, Progress, TopicTask};
 
 /// The interval for polling this member's role.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -52,11 +50,7 @@ pub(crate) async fn next_lead(shared: &Shared, store: &StoreName) -> Result<u64,
 }
 
 /// Fails with [`End::Deposed`] when a leadership term ends.
-pub(crate) async fn watch_lead(
-    shared: &Shared,
-    store: &StoreName,
-    lead: u64,
-) -> Result<Infallible, End> {
+pub(crate) async fn watch_lead(shared: &Shared, store: &StoreName, lead: u64) -> Ended {
     while poll_lead(shared, store).await? == Some(lead) {}
     Err(End::Deposed)
 }

@@ -21,6 +21,7 @@ mod command;
 mod consuming;
 mod event;
 mod leader;
+mod losses;
 mod messages;
 mod migrate;
 mod plan;

@@ -9,7 +9,6 @@ mod filters;
 mod former_sessions;
 mod inbox;
 pub(crate) mod levels;
-mod losses;
 mod payload;
 pub(crate) mod port;
 mod replaying;

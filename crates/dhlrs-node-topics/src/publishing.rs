@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::batch_builder::{FormerEnds, Maker};
 use crate::event;
-use crate::task::{CHECK_EVERY, End, Progress, TopicTask};
+use crate::task::{CHECK_EVERY, End, Ended, Progress, TopicTask};
 
 /// The minimum interval between full key scans of a topic that appears intact.
 const READ_EVERY_MIN: Duration = Duration::from_secs(60);
@@ -36,11 +36,11 @@ const LOADING_WAIT_MS: u64 = 5;
 const REPAIR: &str = "the node appends the values that the topic lacks";
 
 /// Publishes the changes of a store until something fails.
-pub(crate) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> End {
+pub(crate) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> Ended {
     let recorded = Recorded::new(&task.pattern).with_stamps(task.url.history());
-    match Session::begin(task, publication, &recorded, progress).await {
-        Ok(session) => session.run(progress).await,
-        Err(end) => end,
+    let mut session = Session::begin(task, publication, &recorded, progress).await?;
+    loop {
+        session.step(progress).await?;
     }
 }
 
@@ -309,15 +309,6 @@ impl<'a> Session<'a> {
     /// Kafka orders records only per key.
     fn is_kafka(&self) -> bool {
         self.task.url.scheme().starts_with("kafka")
-    }
-
-    /// Appends unpublished records until an error occurs.
-    pub(crate) async fn run(mut self, progress: &mut Progress) -> End {
-        loop {
-            if let Err(end) = self.step(progress).await {
-                return end;
-            }
-        }
     }
 
     async fn step(&mut self, progress: &mut Progress) -> Result<(), End> {

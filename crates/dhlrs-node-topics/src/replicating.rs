@@ -18,7 +18,7 @@ use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::event::REPLICA;
-use crate::task::{CHECK_EVERY, End, Progress, TopicTask};
+use crate::task::{CHECK_EVERY, End, Ended, Progress, TopicTask};
 
 /// The capacity of the queue from the replica to this task. The replica resends messages that do not fit.
 const MESSAGES_MAX: usize = 1_024;
@@ -34,24 +34,18 @@ type Input = MeetingInput<Position>;
 type Outputs = VecDeque<MeetingOutput<Position>>;
 
 /// Exchanges missing events between the store and the topic until an error occurs.
-pub(crate) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
-    let mut session = match Session::begin(task).await {
-        Ok(session) => session,
-        Err(end) => return end,
-    };
+pub(crate) async fn run(task: &TopicTask, progress: &mut Progress) -> Ended {
+    let mut session = Session::begin(task).await?;
     let end = loop {
         if let Err(end) = session.step(progress).await {
             break end;
         }
     };
-    let Some((link, _)) = session.replica else {
-        return end;
-    };
-    let closed = (task.shared).with_engine(move |engine| engine.close_topic(link));
-    match closed.await {
-        Ok(()) => end,
-        Err(_) => End::Node,
+    if let Some((link, _)) = session.replica {
+        let closed = (task.shared).with_engine(move |engine| engine.close_topic(link));
+        closed.await.map_err(|_| End::Node)?;
     }
+    Err(end)
 }
 
 struct Session<'a> {

@@ -1,7 +1,7 @@
 //! Runs the task of a topic, and begins a new session with its broker after each failure.
 
 use dhlrs_node_core::internal::TopicUse;
-use dhlrs_transport::{Backoff, TransportErrorKind};
+use dhlrs_transport::{Backoff, TransportErrorKind::Unavailable};
 use dhlrs_wire::PartPhase;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -31,18 +31,18 @@ impl TopicTask {
         let mut logged_failure = None;
         loop {
             let before = progress.records;
-            let end = match self.used_for {
+            let Err(end) = match self.used_for {
                 TopicUse::Changes(publication) => {
                     publishing::run(self, publication, &mut progress).await
                 }
                 TopicUse::Commands => consuming::run(self, &mut progress).await,
                 TopicUse::Messages | TopicUse::State => {
-                    End::Stopped("the URL does not refer to an MQTT broker".to_owned())
+                    Err(End::Stopped("the URL must name an MQTT broker".into()))
                 }
                 #[cfg(feature = "replicated")]
                 TopicUse::Replicas => crate::replicating::run(self, &mut progress).await,
                 #[cfg(not(feature = "replicated"))]
-                TopicUse::Replicas => End::Stopped("the store is not replicated".to_owned()),
+                TopicUse::Replicas => Err(End::Stopped("the store is not replicated".into())),
             };
             if progress.records > before {
                 backoff.reset();
@@ -50,27 +50,15 @@ impl TopicTask {
                     info!(store = %self.store, topic = %self.url, "the topic works again");
                 }
             }
-            let state = match &end {
-                End::Node | End::Deposed => return Err(end),
-                End::Again => {
-                    "reading the topic again, because another program has changed it".to_owned()
-                }
-                End::Broker(error) => format!("waiting for the broker: {error}"),
-                End::Store(why) => format!("waiting for the store: {why}"),
-                End::Stopped(why) => format!("stopped: {why}"),
-            };
-            let phase = match end {
-                End::Stopped(_) => PartPhase::Stopped,
-                _ => PartPhase::Waiting,
-            };
-            self.report(&mut progress, phase, &state).await?;
-            let (kind, why) = match end {
+            let (kind, awaited, why) = match end {
                 End::Node | End::Deposed => return Err(end),
                 // Another producer may be writing to the topic continuously.
-                End::Again => (TransportErrorKind::Unavailable, None),
-                End::Broker(error) => (error.kind(), Some(error.to_string())),
-                End::Store(why) => (TransportErrorKind::Unavailable, Some(why)),
+                End::Again => (Unavailable, "", None),
+                End::Broker(error) => (error.kind(), "broker", Some(error.to_string())),
+                End::Store(why) => (Unavailable, "store", Some(why)),
                 End::Stopped(why) => {
+                    let state = format!("stopped: {why}");
+                    (self.report(&mut progress, PartPhase::Stopped, &state)).await?;
                     let used_for = match self.used_for {
                         TopicUse::Changes(_) | TopicUse::State => "published",
                         TopicUse::Commands | TopicUse::Messages => "consumed",
@@ -80,6 +68,11 @@ impl TopicTask {
                     return Ok(());
                 }
             };
+            let state = match &why {
+                Some(why) => format!("waiting for the {awaited}: {why}"),
+                None => "reading the topic again, because another program has changed it".into(),
+            };
+            (self.report(&mut progress, PartPhase::Waiting, &state)).await?;
             // Avoid flooding the log with repeated failures.
             if let Some(why) = why.filter(|why| logged_failure.as_ref() != Some(why)) {
                 warn!(store = %self.store, topic = %self.url, error = %why, "cannot use the topic, trying again");

@@ -12,6 +12,8 @@ use dhlrs_wire::{PartPhase, TopicStatus};
 use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::warn;
 
+use crate::losses::Losses;
+
 /// How often the status of a busy topic is reported, in ms.
 pub(crate) const REPORT_INTERVAL_MS: u64 = 1_000;
 
@@ -39,6 +41,9 @@ pub(crate) enum End {
     /// Continuing would do harm, so the task must not retry.
     Stopped(String),
 }
+
+/// The result of a session, which runs until something fails.
+pub(crate) type Ended = Result<std::convert::Infallible, End>;
 
 impl From<TransportError> for End {
     fn from(error: TransportError) -> Self {
@@ -83,6 +88,7 @@ pub(crate) struct Progress {
     /// The position of the newest record, in the topic's notation.
     pub(crate) position: String,
     pub(crate) counts: MessageCounts,
+    pub(crate) losses: Losses,
     /// When the status was last reported.
     pub(crate) reported_at: Option<Instant>,
     /// Whether the status reports a failure, and the topic has not worked since.
@@ -189,10 +195,10 @@ impl TopicTask {
         let reported_at = progress.reported_at.filter(|_| !is_idle);
         let is_due =
             reported_at.is_none_or(|at| at.elapsed() >= Duration::from_millis(REPORT_INTERVAL_MS));
-        match is_due {
-            true => self.report(progress, PartPhase::Running, "running").await,
-            false => Ok(()),
+        if is_due {
+            self.report(progress, PartPhase::Running, "running").await?;
         }
+        Ok(())
     }
 
     /// Runs a closure on the store, between two of its inputs.

@@ -214,7 +214,7 @@ kinds! {
     /// A saved topic is not used, because the start has omitted it.
     TopicPaused, "topic_paused",
         "restart the node with the option that `dhlrs setup list` shows; to end it, run `dhlrs setup drop` and restart";
-    /// Within the last day, a message from or to an MQTT broker was refused or may have been missed.
+    /// Within the last day, an MQTT message was refused or may have been missed, or a topic has dropped unread commands.
     MessagesLost, "messages_lost",
         "if the message names no remedy, correct the sender, the published record or the option; the log names each refused topic";
     /// A mirror is incomplete, stale, or cannot follow its source.

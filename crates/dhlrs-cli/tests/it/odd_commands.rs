@@ -78,6 +78,26 @@ fn pumps(world: &World, server: &Server) -> String {
 }
 
 #[test]
+fn the_status_reports_commands_that_the_broker_has_dropped() {
+    let Some(broker) = Broker::redis().map(|redis| redis.private()) else {
+        return;
+    };
+    let world = World::new();
+    let server = consume(&world, broker.url());
+    let mut redis = Raw::to(broker.url());
+    redis.xadd(&[b"subject", b"pumps.a", b"data", b"1"]);
+    server.dhlrs(&world, &["wait", "//main/pumps.a"]).ok();
+    server.kill();
+    redis.xadd(&[b"subject", b"pumps.b", b"data", b"2"]);
+    redis.xadd(&[b"subject", b"pumps.c", b"data", b"3"]);
+    redis.send(b"XTRIM in MAXLEN 1\r\n", ":");
+    let server = consume(&world, broker.url());
+    server.dhlrs(&world, &["wait", "//main/pumps.c"]).ok();
+    let status = server.dhlrs(&world, &["status"]).ok();
+    assert!(status.contains("messages_lost"), "{status}");
+}
+
+#[test]
 fn on_redis_only_a_bare_entry_removes() {
     let Some(broker) = Broker::redis().map(|redis| redis.private()) else {
         return;

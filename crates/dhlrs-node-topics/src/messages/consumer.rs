@@ -46,6 +46,8 @@ pub(super) struct Consumer {
     pub(super) owner: String,
     /// Why the broker refuses the subscription. `None`: it does not.
     pub(super) refusal: Option<String>,
+    /// The number of topics that the broker has begun to retain since it was asked for the last witness.
+    pub(super) new_topics: usize,
     /// `None`: the replay of this connection has ended.
     pub(super) replay: Option<Replay>,
 }
@@ -53,6 +55,8 @@ pub(super) struct Consumer {
 /// The topics that a connection has heard of before the end of its replay.
 #[derive(Debug, Default)]
 pub(super) struct Replay {
+    /// Whether the broker's state is at least as new as the consumer's newest topic, so that a missing topic was cleared.
+    pub(super) is_kept: bool,
     /// Whether the messages that waited in the session are stored, so that each later one is live.
     pub(super) is_asked: bool,
     /// Whether the lasting subscription gets the replay. A live message can then look like one, so it wins over earlier ones.
@@ -95,8 +99,16 @@ impl Consumer {
             is_nested: map.is_deep(),
             map,
             refusal: None,
+            new_topics: 0,
             replay: None,
         }
+    }
+
+    pub(super) fn begin_replay(&mut self) {
+        self.replay = (!self.row.task.is_paused).then(|| Replay {
+            is_kept: self.new_topics == 0,
+            ..Replay::default()
+        });
     }
 
     pub(super) fn plan(
@@ -132,6 +144,10 @@ impl Consumer {
         }
         if payload.is_empty() {
             return Ok(planned(self.removal(path, tree)));
+        }
+        if retention == Retention::Retained {
+            let known = tree.stored_node(path).and_then(RetainedPoint::of);
+            self.new_topics += usize::from(known.is_none_or(|known| known.owner != self.owner));
         }
         let hash = (retention != Retention::Passing).then(|| hash(payload));
         let mark = hash.as_ref().map(|hash| RetainedPoint {

@@ -4,7 +4,6 @@
 //! no list of them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 
 use dhlrs_bag::Tree;
 use dhlrs_node_core::{NodeHandle, Watch, WatchEvent};
@@ -23,7 +22,7 @@ use super::levels::TopicMap;
 use super::payload;
 use super::port::Link;
 use super::row::Row;
-use crate::task::{End, TopicTask};
+use crate::task::{End, Ended, TopicTask};
 
 /// The maximum number of messages that wait for the broker's answer together.
 const BATCH_MESSAGES_MAX: usize = 64;
@@ -124,7 +123,7 @@ impl Publisher {
         link: &Link,
         client: &str,
         mut replays: mpsc::Receiver<AtBroker>,
-    ) -> Result<Infallible, End> {
+    ) -> Ended {
         let known = replays.recv().await.ok_or(End::Again)?;
         let mut connection = Connection {
             link,

@@ -173,7 +173,7 @@ impl<'a> Inbox<'a> {
     ) -> Result<(), End> {
         loop {
             let before = count(self);
-            self.receive_for(pause).await?;
+            self.receive_for(pause, |_| false).await?;
             self.round_trip().await?;
             if count(self) == before {
                 return Ok(());
@@ -193,10 +193,14 @@ impl<'a> Inbox<'a> {
         Ok(())
     }
 
-    /// Stores the messages that arrive within a time.
-    pub(super) async fn receive_for(&mut self, time: Duration) -> Result<(), End> {
+    /// Stores the messages that arrive within a time, or until a consumer `is_due`.
+    pub(super) async fn receive_for(
+        &mut self,
+        time: Duration,
+        is_due: fn(&Consumer) -> bool,
+    ) -> Result<(), End> {
         let end = Instant::now() + time;
-        while Instant::now() < end {
+        while Instant::now() < end && !self.consumers.iter().any(is_due) {
             // An idle connection wakes only to report its last messages.
             let report_at = self
                 .report_at

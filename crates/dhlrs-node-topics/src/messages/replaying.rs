@@ -16,9 +16,9 @@ use super::desired::ReadBack;
 use super::edits::level_of_label;
 use super::filters::aliases;
 use super::inbox::{Inbox, REPLAY_ID, UNUSED};
-use super::losses::Loss;
 use super::storing::{Cause, Job, Storing};
 use super::subscribing::lasting;
+use crate::losses::Loss;
 use crate::task::End;
 
 /// A replay has ended after a pause of this length. Some brokers send it in the background.
@@ -187,7 +187,7 @@ impl Replaying<'_, '_> {
 
     /// Asks for the topic of each record that the replay lacks, because a broker can cut a replay short without saying so.
     /// Returns whether the broker has answered for all of them.
-    pub(super) async fn ask_for_lacking(&mut self, index: usize) -> Result<bool, End> {
+    async fn ask_for_lacking(&mut self, index: usize) -> Result<bool, End> {
         let consumer = &self.inbox.consumers[index];
         let lacking = consumer.lacking(&*consumer.row.tree().await?);
         let replayed = consumer.replay.as_ref().map_or(0, Replay::topics);
@@ -228,9 +228,9 @@ impl Replaying<'_, '_> {
         Ok(true)
     }
 
-    /// Ends the replay of a consumer, and removes or reports the records that it lacks. `may_remove` says whether the broker
-    /// has kept the session, and has answered for each record.
-    pub(super) async fn settle(&mut self, index: usize, may_remove: bool) -> Result<(), End> {
+    /// Ends the replay of a consumer, and removes or reports the records that it lacks.
+    pub(super) async fn settle(&mut self, index: usize) -> Result<(), End> {
+        let is_answered = self.ask_for_lacking(index).await?;
         let consumer = &mut self.inbox.consumers[index];
         let mut lacking = consumer.lacking(&*consumer.row.tree().await?);
         let Some(replay) = consumer.replay.take() else {
@@ -245,9 +245,9 @@ impl Replaying<'_, '_> {
                 limits, such as max_queued_messages and max_queued_bytes of Mosquitto";
             consumer.row.report_loss(Loss::CutReplay, message).await;
         }
-        lacking
-            .iter_mut()
-            .for_each(|(_, is_removed)| *is_removed &= may_remove && topics > 0);
+        for (_, is_removed) in &mut lacking {
+            *is_removed &= replay.is_kept && is_answered && topics > 0;
+        }
         let staying = lacking.iter().filter(|(_, is_removed)| !is_removed);
         let named = Vec::from_iter(
             staying

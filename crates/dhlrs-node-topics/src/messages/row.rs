@@ -4,8 +4,8 @@ use dhlrs_bag::Snapshot;
 use dhlrs_node_core::internal::wall_timestamp;
 use dhlrs_wire::PartPhase;
 
-use super::losses::{Loss, Losses};
 use crate::consuming::short;
+use crate::losses::Loss;
 use crate::task::{End, Progress, TopicTask};
 
 const SHOWN_TOPIC_BYTES_MAX: usize = 200;
@@ -15,7 +15,6 @@ const OMITTED: &str =
 pub(super) struct Row {
     pub(super) task: TopicTask,
     pub(super) progress: Progress,
-    losses: Losses,
 }
 
 impl Row {
@@ -23,7 +22,6 @@ impl Row {
         Self {
             task,
             progress: Progress::default(),
-            losses: Losses::default(),
         }
     }
 
@@ -38,12 +36,13 @@ impl Row {
     }
 
     pub(super) async fn report_running(&mut self) -> Result<(), End> {
-        self.losses.forget_old(&self.task).await;
+        self.progress.losses.forget_old(&self.task).await;
         self.report(PartPhase::Running, "running").await
     }
 
     pub(super) async fn report_loss(&mut self, loss: Loss, message: &str) {
-        self.losses.report(&self.task, loss, "", message).await;
+        let losses = &mut self.progress.losses;
+        losses.report(&self.task, loss, "", message).await;
     }
 
     /// Counts and reports a message that can never be stored or sent. `outcome` completes "a message … was not".
@@ -51,7 +50,8 @@ impl Row {
         self.progress.refused += 1;
         let subject = short(subject, SHOWN_TOPIC_BYTES_MAX);
         let report = format!("a message for {subject:?} was not {outcome}: {why}");
-        self.losses
+        let losses = &mut self.progress.losses;
+        losses
             .report(&self.task, Loss::Refusal, &subject, &report)
             .await;
     }

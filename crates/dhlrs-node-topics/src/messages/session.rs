@@ -1,7 +1,6 @@
 //! The session of a node at one broker. It has one connection at a time, for all consumers, publishers and commands.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use dhlrs_node_core::internal::{Shared, message_broker};
@@ -14,18 +13,18 @@ use futures_util::future::try_join_all;
 use tokio::time::{Duration, sleep};
 use tracing::{info, warn};
 
-use super::consumer::{Consumer, Replay};
+use super::consumer::Consumer;
 use super::desired::Publisher;
 use super::former_sessions::subscribe_after_0_1;
 use super::inbox::Inbox;
-use super::losses::Loss;
 use super::port::{Link, Port};
 use super::replaying::{Replaying, replay_filters};
 use super::row::Row;
 use super::saved::{SavedSessions, filters_key};
-use super::subscribing::{Subscribing, witness};
+use super::subscribing::{Subscribing, witness_prefix};
 use crate::leader::{STANDING_BY, next_lead, watch_lead};
-use crate::task::End;
+use crate::losses::Loss;
+use crate::task::{End, Ended};
 
 /// A command ends the pause before the next connection, but not within this time.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -63,7 +62,7 @@ impl Session {
         };
     }
 
-    async fn work_when_needed(&mut self) -> Result<Infallible, End> {
+    async fn work_when_needed(&mut self) -> Ended {
         self.report(PartPhase::Starting, "connecting").await?;
         let mut is_needed = self.rows().any(|row| !row.task.is_paused);
         let mut attempts = 0;
@@ -78,13 +77,17 @@ impl Session {
         self.work().await
     }
 
-    async fn work_while_leading(&mut self, store: &StoreName) -> Result<Infallible, End> {
+    async fn work_while_leading(&mut self, store: &StoreName) -> Ended {
         let shared = self.facts.shared.clone();
         loop {
             self.facts.port.set(&self.facts.client, None);
             self.report(PartPhase::Running, STANDING_BY).await?;
             let lead = next_lead(&shared, store).await?;
             self.rows().for_each(|row| row.task.lead = Some(lead));
+            // Another leader may have stored topics that this member's witnesses do not cover.
+            for consumer in &mut self.consumers {
+                consumer.new_topics += 1;
+            }
             let Err(end) = tokio::select! {
                 ended = self.work() => ended,
                 ended = watch_lead(&shared, store, lead) => ended,
@@ -96,7 +99,7 @@ impl Session {
     }
 
     /// Connects again after each failure.
-    async fn work(&mut self) -> Result<Infallible, End> {
+    async fn work(&mut self) -> Ended {
         let mut backoff = Backoff::new(self.facts.seed);
         let (mut logged, mut attempts) = (None, 0);
         self.facts.port.set(
@@ -139,7 +142,7 @@ impl Session {
     }
 
     /// Uses one connection. `has_begun` is called once it works, and returns whether a failure was logged.
-    async fn serve(&mut self, has_begun: impl FnOnce() -> bool) -> Result<Infallible, End> {
+    async fn serve(&mut self, has_begun: impl FnOnce() -> bool) -> Ended {
         let Self {
             facts,
             consumers,
@@ -174,14 +177,12 @@ impl Session {
         let publishing = try_join_all(
             publishing.map(|(publisher, replays)| publisher.run(&link, &facts.client, replays)),
         );
-        for consumer in consumers.iter_mut() {
-            consumer.replay = (!consumer.row.task.is_paused).then(Replay::default);
-        }
+        consumers.iter_mut().for_each(Consumer::begin_replay);
         let mut inbox = Inbox::new(receiver, consumers, read_backs, &facts.own_sources);
         let receiving = async {
             let mut steps = Subscribing {
                 inbox: &mut inbox,
-                client: &facts.client,
+                facts,
                 has_identifiers,
                 session_s: expiry.as_secs(),
             };
@@ -223,6 +224,17 @@ impl SessionFacts {
         message_broker(&self.registry, &self.server).ok_or(End::Node)
     }
 
+    /// Changes the saved list of the filters that the session may have.
+    pub(super) async fn update_filters<T>(
+        &self,
+        change: impl FnOnce(&mut BTreeSet<String>) -> T,
+    ) -> T {
+        let session = filters_key(&self.client, &self.server.to_string());
+        self.saved
+            .update(|state| change(state.filters.entry(session).or_default()))
+            .await
+    }
+
     /// Brings the subscriptions of the session and the stores up to date. `replayed` are the filters to read.
     async fn begin(
         &self,
@@ -232,7 +244,6 @@ impl SessionFacts {
         replayed: &BTreeSet<String>,
     ) -> Result<(), End> {
         self.renew_subscriptions(steps, is_resumed, link).await?;
-        let are_kept = steps.check_witnesses(is_resumed).await?;
         steps.inbox.drain().await?;
         let mut replaying = Replaying {
             inbox: steps.inbox,
@@ -243,12 +254,11 @@ impl SessionFacts {
         let mut unhidden = link.clone();
         unhidden.hiding = Arc::default();
         self.port.set(&self.client, Some(Ok(unhidden)));
-        for (index, is_kept) in are_kept.iter().enumerate() {
-            let is_answered = replaying.ask_for_lacking(index).await?;
-            replaying.settle(index, *is_kept && is_answered).await?;
+        for index in 0..replaying.inbox.consumers.len() {
+            replaying.settle(index).await?;
         }
-        for index in 0..are_kept.len() {
-            steps.set_witness(index).await?;
+        for index in 0..steps.inbox.consumers.len() {
+            steps.renew_witness(index).await?;
         }
         steps.inbox.report().await
     }
@@ -261,16 +271,17 @@ impl SessionFacts {
         link: &Link,
     ) -> Result<(), End> {
         let consumers = steps.inbox.consumers.iter();
-        let lasting = consumers
-            .flat_map(|consumer| [consumer.carrier.clone(), witness(consumer, &self.client)]);
+        let lasting = consumers.map(|consumer| consumer.carrier.clone());
         // RabbitMQ would deliver the waiting copies of an ended subscription without their identifier, like new messages.
-        let current = BTreeSet::from_iter(lasting.chain(link.hiding.iter().cloned()));
-        let session = filters_key(&self.client, &self.server.to_string());
-        let earlier = self.saved.update(|state| {
-            let filters = state.filters.entry(session.clone()).or_default();
-            std::mem::replace(filters, &*filters | &current)
-        });
+        let mut current = BTreeSet::from_iter(lasting.chain(link.hiding.iter().cloned()));
+        let earlier =
+            self.update_filters(|filters| std::mem::replace(filters, &*filters | &current));
         let earlier = earlier.await;
+        for consumer in &*steps.inbox.consumers {
+            let prefix = witness_prefix(consumer, &self.client);
+            let witness = earlier.iter().find(|filter| filter.starts_with(&prefix));
+            current.extend(witness.cloned());
+        }
         let has_taken_over = subscribe_after_0_1(self, steps).await?;
         for consumer in steps
             .inbox
@@ -291,25 +302,24 @@ impl SessionFacts {
             .inbox
             .unsubscribe(&Vec::from_iter(&earlier - &current))
             .await?;
-        self.saved
-            .update(|state| state.filters.insert(session, current))
+        self.update_filters(|filters| filters.clone_from(&current))
             .await;
-        Ok(())
+        steps.check_witnesses(&current, is_resumed).await
     }
 }
 
 /// Stores messages until the connection fails, or until the broker grants a subscription that needs a replay.
-async fn receive(mut steps: Subscribing<'_, '_>) -> Result<Infallible, End> {
-    let refusals = |inbox: &Inbox<'_>| {
-        inbox
-            .consumers
-            .iter()
-            .filter(|consumer| consumer.refusal.is_some())
-            .count()
-    };
+async fn receive(mut steps: Subscribing<'_, '_>) -> Ended {
+    let refusals = |inbox: &Inbox<'_>| inbox.consumers.iter().flat_map(|own| &own.refusal).count();
     let refused = refusals(steps.inbox);
     loop {
-        steps.inbox.receive_for(UPKEEP_TIME).await?;
+        let is_due = |consumer: &Consumer| consumer.new_topics > 0;
+        steps.inbox.receive_for(UPKEEP_TIME, is_due).await?;
+        for index in 0..steps.inbox.consumers.len() {
+            if is_due(&steps.inbox.consumers[index]) {
+                steps.renew_witness(index).await?;
+            }
+        }
         if refused > 0 {
             steps.subscribe().await?;
         }

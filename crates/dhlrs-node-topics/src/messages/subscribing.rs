@@ -3,29 +3,35 @@
 //! MQTT has one flag for "retained" and for "replayed". A lasting subscription asks for *Retain As Published* and for
 //! no replay, so its flag means "retained". Without that option, a waiting will, over which a replay must win, would
 //! look like a reading, over which it must not.
+//!
+//! A *witness* is a subscription that no message matches. A new one replaces it after each new retained topic, and the node
+//! saves its name. A broker that has lost its state, or has gone back to a saved one, therefore lacks the witness if it may
+//! have lost a topic. The flag of a resumed session shows neither.
 
 use std::collections::BTreeSet;
 use std::slice;
 
+use dhlrs_node_core::internal::next_stamp;
 use dhlrs_transport::{FilterRequest, SubscribeOptions};
 use dhlrs_wire::BrokerGrant;
 
 use super::consumer::Consumer;
 use super::filters::below;
 use super::inbox::{Inbox, id_of};
-use super::losses::Loss;
+use super::session::SessionFacts;
+use crate::losses::Loss;
 use crate::task::End;
 
 pub(super) struct Subscribing<'a, 'i> {
     pub(super) inbox: &'a mut Inbox<'i>,
-    pub(super) client: &'a str,
+    pub(super) facts: &'a SessionFacts,
     /// Whether the broker tells which subscription a message matches. If not, no new message shows whether it is retained.
     pub(super) has_identifiers: bool,
     pub(super) session_s: u64,
 }
 
-/// Returns a filter that no message matches. While the session has it, the broker has not lost the consumer's topics.
-pub(super) fn witness(consumer: &Consumer, client: &str) -> String {
+/// Returns the text with which the filters of a consumer's witnesses begin.
+pub(super) fn witness_prefix(consumer: &Consumer, client: &str) -> String {
     below(&consumer.map.filter, &[client, &consumer.owner].concat())
 }
 
@@ -80,47 +86,51 @@ impl Subscribing<'_, '_> {
             > 0
     }
 
-    /// Returns for each consumer whether the broker has kept its topics since the last replay.
-    ///
-    /// The flag of a resumed session cannot tell that: the node may have died after it had opened a new session.
-    pub(super) async fn check_witnesses(&mut self, is_resumed: bool) -> Result<Vec<bool>, End> {
-        let mut are_kept = Vec::new();
+    /// Notes for each consumer whether the broker has kept its topics. `filters` are those that the session should have.
+    pub(super) async fn check_witnesses(
+        &mut self,
+        filters: &BTreeSet<String>,
+        is_resumed: bool,
+    ) -> Result<(), End> {
         for index in 0..self.inbox.consumers.len() {
-            let consumer = &self.inbox.consumers[index];
-            if !self.has_identifiers || consumer.row.task.is_paused {
-                are_kept.push(false);
-                continue;
+            let prefix = witness_prefix(&self.inbox.consumers[index], &self.facts.client);
+            let mut is_found = false;
+            if let Some(witness) = filters.iter().find(|filter| filter.starts_with(&prefix)) {
+                let request = FilterRequest::Unsubscribe(slice::from_ref(witness));
+                is_found = self.inbox.ask(request).await?.is_ok();
             }
-            let witness = [witness(consumer, self.client)];
-            let is_kept = is_resumed
-                && self
-                    .inbox
-                    .ask(FilterRequest::Unsubscribe(&witness))
-                    .await?
-                    .is_ok();
             let consumer = &mut self.inbox.consumers[index];
             let known = consumer.lacking(&*consumer.row.tree().await?).len();
-            consumer
-                .replay
-                .iter_mut()
-                .for_each(|replay| replay.known = known);
-            if is_kept || known == 0 {
-                self.set_witness(index).await?;
+            if let Some(replay) = &mut consumer.replay {
+                replay.known = known;
+                replay.is_kept &= is_resumed && is_found;
+                if replay.is_kept || known == 0 {
+                    self.renew_witness(index).await?;
+                }
             }
-            are_kept.push(is_kept);
         }
-        Ok(are_kept)
+        Ok(())
     }
 
-    pub(super) async fn set_witness(&mut self, index: usize) -> Result<(), End> {
+    /// Replaces the witness of a consumer. Without a witness, no record is removed.
+    pub(super) async fn renew_witness(&mut self, index: usize) -> Result<(), End> {
         let consumer = &self.inbox.consumers[index];
-        if !self.has_identifiers || consumer.row.task.is_paused {
-            return Ok(());
+        let prefix = witness_prefix(consumer, &self.facts.client);
+        let witnessed = consumer.new_topics;
+        let new = (self.has_identifiers && !consumer.row.task.is_paused)
+            .then(|| format!("{prefix}{}", next_stamp().as_ns()));
+        if new.is_some() {
+            let request = FilterRequest::Subscribe(new.as_slice(), SubscribeOptions::default());
+            _ = self.inbox.ask(request).await?;
         }
-        let witness = [witness(consumer, self.client)];
-        let request = FilterRequest::Subscribe(&witness, SubscribeOptions::default());
-        // Without a witness, no record is removed.
-        self.inbox.ask(request).await.map(drop)
+        let old = self.facts.update_filters(|filters| {
+            let old = Vec::from_iter(filters.extract_if(.., |filter| filter.starts_with(&prefix)));
+            filters.extend(new);
+            old
+        });
+        let old = old.await;
+        self.inbox.consumers[index].new_topics -= witnessed;
+        self.inbox.unsubscribe(&old).await
     }
 }
 

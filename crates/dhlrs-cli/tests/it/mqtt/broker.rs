@@ -77,21 +77,30 @@ impl Broker {
 
     /// Lets the broker save its sessions, and ends it.
     pub(super) fn save_and_kill(&mut self) {
-        let process = self.process.take().unwrap();
-        if !self.is_mosquitto() {
-            process.signal("-TERM").unwrap();
-            process.finish().unwrap();
-            return;
+        if self.is_mosquitto() {
+            self.save();
+            return self.kill();
         }
+        let process = self.process.take().unwrap();
+        process.signal("-TERM").unwrap();
+        process.finish().unwrap();
+    }
+
+    pub(super) fn kill(&mut self) {
+        self.process = None;
+    }
+
+    /// Lets Mosquitto save its sessions and retained messages.
+    pub(super) fn save(&self) {
         let saved = self.world.path("mosquitto.db");
         _ = fs::remove_file(&saved);
-        process.signal("-USR1").unwrap();
+        self.process.as_ref().unwrap().signal("-USR1").unwrap();
         until("Mosquitto has saved", || saved.exists());
     }
 
     /// Restarts the broker without its sessions and retained messages.
     pub(super) fn lose_state(&mut self) {
-        self.process = None;
+        self.kill();
         _ = fs::remove_file(self.world.path("mosquitto.db"));
         _ = fs::remove_dir_all(self.world.path(RabbitMq::DATA));
         self.start();

@@ -1,5 +1,6 @@
 //! The retained messages that Mosquitto replays for a wildcard.
 
+use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -159,6 +160,33 @@ fn a_record_goes_only_if_its_last_message_was_retained_and_a_replay_lacks_it() {
         gateway.json("in"),
         json!({"kept": 1, "passed": 2, "never": 3, "alone": 1})
     );
+}
+
+#[test]
+fn a_broker_that_goes_back_to_its_saved_state_erases_no_newer_topic() {
+    for is_power_cut in [false, true] {
+        let Some(mut broker) = Broker::new().filter(Broker::is_mosquitto) else {
+            return;
+        };
+        broker.retain("t/old", "1");
+        let mut gateway = Gateway::at(&broker, "in.*", &[]);
+        gateway.await_replay(1);
+        broker.save();
+        let sessions = gateway.world.path("data/mqtt-sessions");
+        let saved = fs::read(&sessions).unwrap();
+        broker.retain("t/new", "2");
+        gateway.wait("in.new", "2");
+        if is_power_cut {
+            until("the witness is renewed", || {
+                fs::read(&sessions).unwrap() != saved
+            });
+            gateway = gateway.restarted(|| broker.kill());
+        }
+        broker.kill();
+        broker.start();
+        gateway.await_problem("such as in.new");
+        assert_eq!(gateway.json("in"), json!({"old": 1, "new": 2}));
+    }
 }
 
 #[test]

@@ -15,22 +15,23 @@ const REPORTS_PER_PERIOD_MAX: usize = 32;
 
 /// The status has one problem for each cause, so that a frequent one hides no other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Loss {
+pub(crate) enum Loss {
     Refusal,
     Session,
     Qos,
     CutReplay,
     Unreplayed,
+    Gap,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Losses {
+pub(crate) struct Losses {
     /// The beginning of the last period of each reported cause, and the subjects in that period.
     periods: BTreeMap<Loss, (Instant, BTreeSet<String>)>,
 }
 
 impl Losses {
-    pub(super) async fn report(
+    pub(crate) async fn report(
         &mut self,
         task: &TopicTask,
         loss: Loss,
@@ -47,7 +48,7 @@ impl Losses {
         }
     }
 
-    pub(super) async fn forget_old(&mut self, task: &TopicTask) {
+    pub(crate) async fn forget_old(&mut self, task: &TopicTask) {
         let old = self
             .periods
             .extract_if(.., |_, (since, _)| since.elapsed() > REPORTED);
