@@ -53,12 +53,6 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Creates an empty list, which admits no key.
-    #[must_use]
-    pub fn new() -> Self {
-        Self::default()
-    }
-
     /// Lets a key connect. If `name` is given, the key may use only the names that it was allowed with. The name is
     /// then reserved for the keys that were allowed with that name.
     pub fn allow(&mut self, key: PublicKey, name: Option<NodeName>) {
@@ -129,12 +123,6 @@ impl Admission {
     /// Lets every key connect at every listener. Reserved names stay reserved.
     pub const fn allow_any(&mut self) {
         self.admits_any = true;
-    }
-
-    /// Whether no key is listed.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.keys.is_empty()
     }
 
     /// Whether the key may connect under some name.

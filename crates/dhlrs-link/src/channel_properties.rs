@@ -1,5 +1,7 @@
 //! The properties that a channel guarantees.
 
+use crate::FRAME_BYTES_MAX;
+
 /// The properties that one channel of a transport guarantees. They are known once the channel is open, and do not
 /// change. The link adds required properties that are missing.
 ///
@@ -21,4 +23,29 @@ pub struct ChannelProperties {
     pub encrypted: bool,
     /// The other end is a single peer, not a broker.
     pub point_to_point: bool,
+}
+
+impl ChannelProperties {
+    /// Whether the link must retransmit messages, and drop those that arrive out of order. It acknowledges messages on every
+    /// channel, because an acknowledgement by the transport does not mean that the peer's engine has received the message.
+    pub(crate) const fn is_lossy(&self) -> bool {
+        !(self.ordered && self.reliable)
+    }
+
+    /// Fails with a message that lists the required properties which the channel lacks, and which the link cannot add.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let mut missing = Vec::new();
+        if self.frame_bytes_max < FRAME_BYTES_MAX {
+            let limit = self.frame_bytes_max;
+            missing.push(format!("frames of {FRAME_BYTES_MAX} bytes (limit {limit})"));
+        }
+        if !self.point_to_point {
+            missing.push("a channel for each peer".to_owned());
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let list = missing.join("; ");
+        Err(format!("the transport lacks required properties: {list}"))
+    }
 }

@@ -2,7 +2,7 @@
 
 use dhlrs_path::NodeName;
 
-use crate::{Admission, KeyTenure, Requirements};
+use crate::{Admission, KeyTenure};
 
 /// Maximum size of a frame in bytes.
 pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
@@ -69,8 +69,6 @@ pub struct Config {
     pub tenure: KeyTenure,
     /// The keys that may connect, and the names that they may use.
     pub admission: Admission,
-    /// The properties that every channel must have.
-    pub requirements: Requirements,
     /// Maximum time in ms from the opening of a connection until both sides have proven their identity.
     pub handshake_ms_max: u64,
     /// Time in ms without a frame after which the peer is pinged.
@@ -92,7 +90,6 @@ impl Config {
             name,
             tenure: KeyTenure::default(),
             admission: Admission::default(),
-            requirements: Requirements::default(),
             handshake_ms_max: 5_000,
             idle_ms_max: 10_000,
             silence_ms_max: 30_000,

@@ -6,9 +6,7 @@ use bytes::Bytes;
 
 use crate::handshake::{Handshake, Role};
 use crate::outbox::Outbox;
-use crate::{
-    Additions, Approach, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side,
-};
+use crate::{Approach, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side};
 
 /// The minimum handshake timeout on a slow link, in ms.
 const SLOW_HANDSHAKE_MS: u64 = 120_000;
@@ -23,7 +21,8 @@ pub(crate) struct Connection {
     pub(crate) needs_listing: bool,
 
     pub(crate) medium: Medium,
-    pub(crate) additions: Additions,
+    /// Whether the channel may lose or reorder frames, so that an invalid frame need not be the fault of the peer.
+    pub(crate) is_lossy: bool,
     pub(crate) outbox: Outbox,
     pub(crate) phase: Phase,
     /// Monotonic time in ms at which the last bytes arrived, or the channel was opened.
@@ -65,7 +64,7 @@ impl Connection {
         link: LinkId,
         side: Side,
         medium: Medium,
-        additions: Additions,
+        is_lossy: bool,
         handshake: Handshake,
         now_ms: u64,
     ) -> Self {
@@ -74,7 +73,7 @@ impl Connection {
             is_unsolicited: false,
             needs_listing: false,
             medium,
-            additions,
+            is_lossy,
             outbox: Outbox::new(link),
             phase: Phase::Handshake(Box::new(handshake)),
             heard_ms: now_ms,
@@ -101,11 +100,6 @@ impl Connection {
         }
     }
 
-    /// Whether an invalid frame may be the fault of the channel rather than the peer.
-    pub(crate) fn is_lossy(&self) -> bool {
-        self.additions.retransmission
-    }
-
     /// A slow connection has no pings and no idle timeout, because one frame can take an hour.
     pub(crate) fn is_slow(&self) -> bool {
         self.medium == Medium::Slow
@@ -117,7 +111,7 @@ impl Connection {
             self.outbox.put(frame.clone(), outputs);
         }
         // Resend these frames only when the peer resends its own frames, not by a timer: the peer may not even exist.
-        self.repeat = self.is_lossy().then_some(Repeat {
+        self.repeat = self.is_lossy.then_some(Repeat {
             frames,
             wait_ms: 0,
             due_ms: u64::MAX,

@@ -3,8 +3,6 @@
 /// Counters of connections and of errors that were handled, since the start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Connections that were established.
-    pub established: u64,
     /// Connections that ended before they were established.
     pub refused: u64,
     /// Frames that could not be decoded or decrypted.
@@ -14,12 +12,6 @@ pub struct Counters {
     pub violations: u64,
     /// Invalid signatures.
     pub bad_signatures: u64,
-    /// Messages that arrived more than once.
-    pub duplicates: u64,
-    /// Messages that arrived out of order and were dropped.
-    pub out_of_turn: u64,
     /// Messages that were retransmitted.
     pub retransmitted: u64,
-    /// Link sessions that ended with unsent or unacknowledged messages.
-    pub sessions_lost: u64,
 }

@@ -20,7 +20,7 @@ impl Links {
             return;
         };
         let is_up = matches!(connection.phase, Phase::Up(_));
-        let is_lossy = connection.is_lossy();
+        let is_lossy = connection.is_lossy;
         let opened = connection.outbox.seal_mut();
         let bytes = match opened.map(|seal| seal.open(&bytes, is_lossy)) {
             None => bytes,
@@ -59,13 +59,13 @@ impl Links {
                 self.on_data(now, link, seq, ack, message, outputs)
             }
             Frame::Ack { received, credit } => {
-                let result = self.with_session(link, |session, _| {
+                let result = self.with_session(link, |session| {
                     session.on_ack(now.monotonic_ms, received, Some(credit))
                 });
                 self.after(now, link, result, outputs);
             }
             Frame::Ping => {
-                let result = self.with_session(link, |session, _| {
+                let result = self.with_session(link, |session| {
                     session.acknowledge_at(now.monotonic_ms);
                     Ok(())
                 });
@@ -84,8 +84,8 @@ impl Links {
         outputs: &mut Vec<LinkOutput>,
     ) {
         let mut is_new = false;
-        let result = self.with_session(link, |session, counters| {
-            is_new = session.on_data(now.monotonic_ms, seq, ack, message.len(), counters)?;
+        let result = self.with_session(link, |session| {
+            is_new = session.on_data(now.monotonic_ms, seq, ack, message.len())?;
             Ok(())
         });
         if is_new && let Some(peer) = self.connections.get(&link).and_then(|c| c.peer()) {
@@ -100,7 +100,7 @@ impl Links {
     fn with_session(
         &mut self,
         link: LinkId,
-        act: impl FnOnce(&mut crate::session::Session, &mut crate::Counters) -> Result<(), Violation>,
+        act: impl FnOnce(&mut crate::session::Session) -> Result<(), Violation>,
     ) -> Result<(), Violation> {
         let Some(connection) = self.connections.get_mut(&link) else {
             return Ok(());
@@ -111,7 +111,7 @@ impl Links {
             .peer()
             .and_then(|peer| self.sessions.get_mut(peer))
         {
-            Some(session) => act(session, &mut self.counters),
+            Some(session) => act(session),
             None => Ok(()),
         }
     }
@@ -134,7 +134,7 @@ impl Links {
 
     /// Handles a handshake frame on an established connection: the peer resends such frames if the transport may lose them.
     fn greeted_again(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
-        if !self.connections.get(&link).is_some_and(|c| c.is_lossy()) {
+        if !self.connections.get(&link).is_some_and(|c| c.is_lossy) {
             return self.violated(now, link, "a second greeting", outputs);
         }
         let Some(connection) = self.connections.get_mut(&link) else {
@@ -161,7 +161,7 @@ impl Links {
             return;
         };
         self.counters.violations += 1;
-        if !connection.is_lossy() {
+        if !connection.is_lossy {
             self.end_as(now, link, None, EndingKind::Violation, rule, outputs);
         }
     }
@@ -174,7 +174,7 @@ impl Links {
         outputs: &mut Vec<LinkOutput>,
     ) {
         self.counters.malformed += 1;
-        if !self.connections.get(&link).is_some_and(|c| c.is_lossy()) {
+        if !self.connections.get(&link).is_some_and(|c| c.is_lossy) {
             self.end_as(
                 now,
                 link,

@@ -64,7 +64,7 @@ impl Links {
         let Some(connection) = self.connections.get_mut(&link) else {
             return;
         };
-        let is_lossy = connection.is_lossy();
+        let is_lossy = connection.is_lossy;
         let Phase::Handshake(handshake) = &mut connection.phase else {
             return;
         };
@@ -245,7 +245,7 @@ impl Links {
         let peer = theirs.peer.clone();
         if let Err(err) = claim.verify(role.other(), &peer, (signature, tenure), &*self.verifier) {
             self.counters.bad_signatures += 1;
-            if connection.is_lossy() {
+            if connection.is_lossy {
                 return;
             }
             return self.refuse(
@@ -282,7 +282,7 @@ impl Links {
 
         self.make_way(now, link, &peer, &hello, resume, outputs)?;
         let connection = self.connections.get_mut(&link).ok_or_else(gone)?;
-        let additions = connection.additions;
+        let is_lossy = connection.is_lossy;
         let session = self
             .sessions
             .entry(peer.clone())
@@ -295,7 +295,7 @@ impl Links {
             now_ms,
             link,
             connected_by_us,
-            additions,
+            is_lossy,
             received,
             hello.credit,
         ) {
@@ -308,14 +308,13 @@ impl Links {
         if connected_by_us {
             let proof = claim.prove(role, self.config.tenure, &*self.signer);
             connection.outbox.put(proof.clone(), outputs);
-            if additions.retransmission {
+            if is_lossy {
                 connection.repeat = Some(Repeat::new(vec![proof], now.monotonic_ms));
             }
-        } else if additions.retransmission {
+        } else if is_lossy {
             // Tells the peer that its proof has arrived.
             session.acknowledge_at(now.monotonic_ms);
         }
-        self.counters.established += 1;
         let resumed = resume.is_some();
         let clock_ms = hello.clock_ms;
         outputs.push(LinkOutput::Up {

@@ -128,7 +128,7 @@ pub enum LinkOutput {
         /// Number of messages that were never sent.
         unsent_messages: u64,
     },
-    /// A session that refused a message as [`Full`](crate::SendErrorKind::Full) has room again.
+    /// A session that refused a message as [`Full`](crate::SendError::Full) has room again.
     Writable {
         /// The peer at the other end.
         peer: Arc<Peer>,

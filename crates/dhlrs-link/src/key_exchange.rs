@@ -88,13 +88,13 @@ impl Links {
             Phase::Handshake(handshake) if handshake.sealing.has_taken(frame)
         );
         match broken {
-            _ if !connection.is_lossy() => {
+            _ if !connection.is_lossy => {
                 self.counters.malformed += 1;
                 let why = broken.to_string();
                 self.end_as(now, link, None, EndingKind::Malformed, &why, outputs);
             }
             _ if is_repeated_key => connection.answer_again(outputs),
-            Broken::OutOfTurn => self.counters.out_of_turn += 1,
+            Broken::OutOfTurn => {}
             Broken::NotSealed | Broken::Altered => self.counters.malformed += 1,
         }
     }
@@ -107,7 +107,7 @@ impl Links {
         outputs: &mut Vec<LinkOutput>,
     ) {
         self.counters.malformed += 1;
-        if self.connections.get(&link).is_some_and(|c| !c.is_lossy()) {
+        if self.connections.get(&link).is_some_and(|c| !c.is_lossy) {
             let why = format!("a greeting or a key was altered in transit: {error}");
             self.end_as(now, link, None, EndingKind::Malformed, &why, outputs);
         }
@@ -142,7 +142,7 @@ fn begin(
     handshake.sealing = Sealing::AwaitsSecond(Some(initiator));
     let key = frame::key(&first);
     connection.outbox.put(key.clone(), outputs);
-    if connection.is_lossy() {
+    if connection.is_lossy {
         connection.repeat = Some(Repeat::new(vec![key], now.monotonic_ms));
     }
     Ok(())

@@ -70,7 +70,7 @@
 //!
 //! A link covers one hop. Multi-hop requests between stores have their own sessions in `dhlrs-store`, and `dhlrs-wire`
 //! defines the content of messages. A link does not fragment messages or share a channel between peers. The link
-//! rejects a channel that would require fragmenting or sharing, and reports each [`Missing`] property.
+//! rejects a channel that would require fragmenting or sharing, and reports each missing property.
 
 mod admission;
 mod channel_properties;
@@ -92,7 +92,6 @@ mod noise;
 mod offer;
 mod outbox;
 mod peer;
-mod requirements;
 mod seal;
 mod session;
 mod tenure;
@@ -107,12 +106,11 @@ pub use config::{
     LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX,
 };
 pub use counters::Counters;
-pub use error::{MissingError, SendError, SendErrorKind};
+pub use error::SendError;
 pub use io::{LinkInput, LinkOutput, Side};
 pub use links::Links;
 pub use medium::Medium;
 pub use peer::{LinkId, Peer};
-pub use requirements::{Additions, Missing, Requirements};
 pub use tenure::KeyTenure;
 pub use version::VERSION;
 

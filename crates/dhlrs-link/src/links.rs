@@ -15,7 +15,7 @@ use crate::version;
 use crate::{
     Approach, ChannelProperties, Config, Counters, Ending, EndingKind, HANDSHAKES_MAX, KeyTenure,
     LinkId, LinkInput, LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SESSIONS_BYTES_MAX,
-    SendError, SendErrorKind, Side,
+    SendError, Side,
 };
 
 /// All links of one process: connections, and the sessions that survive them.
@@ -191,8 +191,7 @@ impl Links {
     ///
     /// # Errors
     ///
-    /// Fails if there is no session, the session is full, or the message is too large. [`SendError`] hands the message
-    /// back.
+    /// Fails if there is no session, the session is full, or the message is too large.
     pub fn send(
         &mut self,
         now: Time,
@@ -206,17 +205,15 @@ impl Links {
             .is_some_and(|session| session.begins_a_share(&message));
         let has_room = !begins_a_share || self.make_room_for_messages(peer, outputs);
         let Some(session) = self.sessions.get_mut(peer) else {
-            return Err(SendError::new(SendErrorKind::NoSession, message));
+            return Err(SendError::NoSession);
         };
         if message.len() > MESSAGE_BYTES_MAX {
-            return Err(SendError::new(SendErrorKind::TooLarge, message));
+            return Err(SendError::TooLarge(message.len()));
         }
         if !has_room {
-            return Err(SendError::new(session.refuse(), message));
+            return Err(session.refuse());
         }
-        session
-            .push(&message)
-            .map_err(|kind| SendError::new(kind, message))?;
+        session.push(&message)?;
         if let Some(link) = session.link() {
             self.pump(now, link, outputs);
         }
@@ -334,40 +331,38 @@ impl Links {
             .values()
             .filter(|c| matches!(c.phase, Phase::Handshake(_)))
             .count();
-        let refusal = match self.config.requirements.compare(capability) {
-            Err(err) => Err((EndingKind::Missing, err.to_string())),
-            Ok(_) if handshakes >= HANDSHAKES_MAX => Err((
+        let refusal = match capability.check() {
+            Err(message) => Some((EndingKind::Missing, message)),
+            Ok(()) if handshakes >= HANDSHAKES_MAX => Some((
                 EndingKind::Busy,
                 format!("too many handshakes are in progress: limit {HANDSHAKES_MAX}"),
             )),
-            Ok(additions) => Ok(additions),
+            Ok(()) => None,
         };
-        let additions = match refusal {
-            Ok(additions) => additions,
-            Err((kind, message)) => {
-                self.counters.refused += 1;
-                outputs.push(LinkOutput::Send {
-                    link,
-                    frame: frame::bye(kind, &message),
-                });
-                outputs.push(LinkOutput::Close { link });
-                let ending = Ending {
-                    by: Party::Us,
-                    kind,
-                    message: message.into(),
-                };
-                outputs.push(LinkOutput::Down {
-                    link,
-                    peer: None,
-                    was_up: false,
-                    ending,
-                });
-                return;
-            }
-        };
+        if let Some((kind, message)) = refusal {
+            self.counters.refused += 1;
+            outputs.push(LinkOutput::Send {
+                link,
+                frame: frame::bye(kind, &message),
+            });
+            outputs.push(LinkOutput::Close { link });
+            let ending = Ending {
+                by: Party::Us,
+                kind,
+                message: message.into(),
+            };
+            outputs.push(LinkOutput::Down {
+                link,
+                peer: None,
+                was_up: false,
+                ending,
+            });
+            return;
+        }
         let now_ms = now.monotonic_ms;
         let handshake = Handshake::new(now_ms + handshake_ms_max(&self.config, medium));
-        let connection = Connection::new(link, side, medium, additions, handshake, now_ms);
+        let is_lossy = capability.is_lossy();
+        let connection = Connection::new(link, side, medium, is_lossy, handshake, now_ms);
         self.connections.insert(link, connection);
         self.greet_first(now, link, outputs);
         self.arm(link);
@@ -551,9 +546,6 @@ impl Links {
             .remove(&(until_ms, Timer::Session(peer.clone())));
         let (unknown_messages, unsent_messages) =
             (session.unknown_messages(), session.unsent_messages());
-        if unknown_messages + unsent_messages > 0 {
-            self.counters.sessions_lost += 1;
-        }
         outputs.push(LinkOutput::SessionLost {
             peer: peer.clone(),
             unknown_messages,

@@ -10,10 +10,9 @@ use crate::config::ACK_DELAY_MESSAGES_MAX;
 use crate::frame::{self, Credit, Resume};
 use crate::outbox::Outbox;
 use crate::{
-    ACK_DELAY_MS_MAX, Additions, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Counters,
-    IN_FLIGHT_FRAMES_LOSSY_MAX, KeyTenure, LinkId, LinkOutput, RETRANSMIT_MS_MAX,
-    RETRANSMIT_MS_MIN, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind,
-    Traffic,
+    ACK_DELAY_MS_MAX, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Counters, IN_FLIGHT_FRAMES_LOSSY_MAX,
+    KeyTenure, LinkId, LinkOutput, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN, SESSION_BYTES_MAX,
+    SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendError, Traffic,
 };
 
 /// The minimum size in bytes at which a message can take more than a second on a slow link.
@@ -56,7 +55,7 @@ struct Attached {
     link: LinkId,
     connected_by_us: bool,
     since_ms: u64,
-    additions: Additions,
+    is_lossy: bool,
     ack_due_ms: Option<u64>,
     unacknowledged: u32,
     retransmit_ms: u64,
@@ -172,7 +171,7 @@ impl Session {
         now_ms: u64,
         link: LinkId,
         connected_by_us: bool,
-        additions: Additions,
+        is_lossy: bool,
         peer_received: u64,
         credit: Credit,
     ) -> Result<(), Violation> {
@@ -188,7 +187,7 @@ impl Session {
             link,
             connected_by_us,
             since_ms: now_ms,
-            additions,
+            is_lossy,
             ack_due_ms: None,
             unacknowledged: 0,
             retransmit_ms: RETRANSMIT_MS_MIN,
@@ -228,12 +227,12 @@ impl Session {
     }
 
     /// Refuses a message. The sender is notified when the session has room again.
-    pub(crate) fn refuse(&mut self) -> SendErrorKind {
+    pub(crate) fn refuse(&mut self) -> SendError {
         self.owes_writable = true;
-        SendErrorKind::Full
+        SendError::Full
     }
 
-    pub(crate) fn push(&mut self, message: &Bytes) -> Result<(), SendErrorKind> {
+    pub(crate) fn push(&mut self, message: &Bytes) -> Result<(), SendError> {
         if self.queue.len() >= SESSION_MESSAGES_MAX || self.queue_bytes >= SESSION_BYTES_MAX {
             return Err(self.refuse());
         }
@@ -256,22 +255,19 @@ impl Session {
         seq: u64,
         ack: u64,
         message_bytes: usize,
-        counters: &mut Counters,
     ) -> Result<bool, Violation> {
         self.on_ack(now_ms, ack, None)?;
         let message_bytes = message_bytes as u64;
         if seq <= self.received {
-            counters.duplicates += 1;
             self.acknowledge_at(now_ms);
             return Ok(false);
         }
         if seq > self.received + 1 {
-            counters.out_of_turn += 1;
             self.acknowledge_at(now_ms);
             let may_be = self
                 .attached
                 .as_ref()
-                .is_some_and(|attached| attached.additions.order);
+                .is_some_and(|attached| attached.is_lossy);
             return if may_be {
                 Ok(false)
             } else {
@@ -329,7 +325,7 @@ impl Session {
         if let Some(attached) = self.attached.as_mut().filter(|_| progress) {
             attached.retransmit_ms = RETRANSMIT_MS_MIN;
             // On a reliable transport, a late acknowledgement does not mean that a message was lost.
-            let is_open = attached.additions.retransmission && self.next > self.acked + 1;
+            let is_open = attached.is_lossy && self.next > self.acked + 1;
             attached.retransmit_due_ms = is_open.then_some(now_ms + RETRANSMIT_MS_MIN);
         }
         Ok(())
@@ -377,7 +373,7 @@ impl Session {
         let Some(mut attached) = self.attached.take() else {
             return;
         };
-        let lossy = attached.additions.retransmission;
+        let lossy = attached.is_lossy;
         if attached.retransmit_due_ms.is_some_and(|due| due <= now_ms) {
             self.next = self.acked + 1;
             self.next_bytes = self.acked_bytes;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_link::{Peer, SendErrorKind};
+use dhlrs_link::{Peer, SendError};
 use dhlrs_wire::{Message, Refusal, RefusalKind};
 
 use crate::peers::Peers;
@@ -154,7 +154,7 @@ impl Peers {
         let sent = self.with_links(out, |links, outputs| {
             links.send(now, peer, bytes.into(), outputs)
         });
-        !sent.is_err_and(|error| error.kind() == SendErrorKind::Full)
+        sent != Err(SendError::Full)
     }
 
     /// Sends the refusal to the process or the caller that waits for the message.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use dhlrs_link::{
     CREDIT_FRAMES_MAX, EndingKind, LINK_BYTES_MAX, LINK_FRAMES_MAX, LinkId, LinkInput, LinkOutput,
-    MESSAGE_BYTES_MAX, SESSION_MESSAGES_MAX, SendErrorKind, Side,
+    MESSAGE_BYTES_MAX, SESSION_MESSAGES_MAX, SendError, Side,
 };
 
 use crate::wire::{World, connected, datagrams, open, pair};
@@ -76,7 +76,7 @@ fn fill(world: &mut World, message: &Bytes) -> (usize, Vec<Bytes>) {
         match result {
             Ok(()) => taken += 1,
             Err(err) => {
-                assert_eq!(err.kind(), SendErrorKind::Full);
+                assert_eq!(err, SendError::Full);
                 return (taken, frames);
             }
         }
@@ -154,7 +154,7 @@ fn a_message_fits_at_the_limit_and_not_one_byte_above() {
         .links
         .send(world.now, &peer, above.clone(), &mut Vec::new())
         .unwrap_err();
-    assert_eq!(err.kind(), SendErrorKind::TooLarge);
+    assert_eq!(err, SendError::TooLarge(MESSAGE_BYTES_MAX + 1));
     assert_eq!(
         err.to_string(),
         "message too large: 1048065 bytes, limit 1048064"

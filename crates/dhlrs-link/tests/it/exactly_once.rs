@@ -1,7 +1,7 @@
 //! Each message arrives once and in order, or its session ends with a count.
 
 use bytes::Bytes;
-use dhlrs_link::{EndingKind, LinkInput, SendErrorKind, Side};
+use dhlrs_link::{EndingKind, LinkInput, SendError, Side};
 use dhlrs_process_testkit::Random;
 use proptest::prelude::*;
 
@@ -117,8 +117,7 @@ fn a_session_is_not_held_for_ever() {
         .links
         .send(world.now, &peer, "x".into(), &mut outputs)
         .unwrap_err();
-    assert_eq!(err.kind(), SendErrorKind::NoSession);
-    assert_eq!(err.into_message(), "x");
+    assert_eq!(err, SendError::NoSession);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use dhlrs_link::{
     ChannelProperties, EndingKind, FRAME_BYTES_MAX, LinkId, LinkInput, MESSAGE_BYTES_MAX, Medium,
-    SendErrorKind, Side,
+    SendError, Side,
 };
 use dhlrs_process_testkit::Random;
 
@@ -130,7 +130,7 @@ fn messages_around_the_size_of_a_piece_and_up_to_the_limit_arrive() {
     world.act(0, |links, now, outputs| {
         let long = vec![0; MESSAGE_BYTES_MAX + 1].into();
         let err = links.send(now, &peer, long, outputs).unwrap_err();
-        assert_eq!(err.kind(), SendErrorKind::TooLarge);
+        assert!(matches!(err, SendError::TooLarge(_)));
         assert!(err.to_string().ends_with("limit 1048064"), "{err}");
     });
 }
@@ -192,10 +192,8 @@ fn a_removed_offer_is_found() {
 
 #[test]
 fn a_channel_needs_room_for_the_seal() {
-    for (frame_bytes_max, is_enough) in [(1_511, false), (1_512, true)] {
-        let mut small = config(1);
-        small.requirements.message_bytes_max = 1_000;
-        let mut world = World::new(links_with(1, 0, small), links_with(2, 0, config(2)));
+    for (frame_bytes_max, is_enough) in [(FRAME_BYTES_MAX - 1, false), (FRAME_BYTES_MAX, true)] {
+        let mut world = World::new(links_with(1, 0, config(1)), links_with(2, 0, config(2)));
         let channel = ChannelProperties {
             frame_bytes_max,
             ..stream()
