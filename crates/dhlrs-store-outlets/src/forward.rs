@@ -233,7 +233,7 @@ impl Forwards {
         }
         for (publishing, topic) in self.publishing.iter_mut().zip(options.topics) {
             publishing.recorded =
-                Some(Recorded::new(&publishing.pattern).with_stamps(topic.keeps_history));
+                Recorded::new(&publishing.pattern).with_stamps(topic.keeps_history);
             publishing.outlet.target = topic.shown;
             publishing.keeps_history = topic.keeps_history;
         }

@@ -17,7 +17,7 @@ mod mirror;
 
 pub use forward::echo::EchoFilter;
 pub use forward::lifecycle::Forwarding;
-pub use forward::missing_changes::{Lacking, TopicFinding, Unpublished};
+pub use forward::missing_changes::{Lacking, TopicFinding};
 pub use forward::obstacles::{
     Obstacles, archived, find_obstacles, may_be_moved, record_of, unmovable, with_moves,
 };

@@ -4,7 +4,6 @@
 use dhlrs_bag::Snapshot;
 use dhlrs_store_core::durable::cursor::TopicCursor;
 use dhlrs_store_core::durable::gap::{Foreign, GapCause, Goal};
-use dhlrs_store_core::port::Revised;
 use dhlrs_store_core::state::State;
 
 use crate::forward::Duty;
@@ -15,24 +14,6 @@ use crate::forward::recent::{Pending, PendingRevision};
 
 /// The maximum number of revisions of the backlog in one answer.
 const REVISIONS_MAX: usize = 8_192;
-
-/// The changes that a topic lacks.
-#[derive(Clone, Debug)]
-pub enum Unpublished {
-    /// No changes are pending, or the store cannot determine them now. Ask again when the store has published another
-    /// tree, or after a delay.
-    Nothing,
-    /// These revisions, the oldest first.
-    Revisions(Vec<Revised>),
-    /// All differences between the topic and this tree. Once they are appended, the topic has all changes up to this
-    /// revision.
-    Tree {
-        /// The tree.
-        tree: Snapshot,
-        /// The revision of `tree`.
-        revision: u64,
-    },
-}
 
 /// The next part of a publication's backlog.
 #[derive(Debug)]
@@ -117,52 +98,13 @@ impl Forwarding<'_> {
         }
         outlet.log_gaps(state);
     }
-
-    /// See `Store::unpublished`.
-    pub fn unpublished(
-        &mut self,
-        publication: usize,
-        mut cursor: TopicCursor,
-        lacks_events: bool,
-    ) -> Unpublished {
-        let Some((own, state)) = self.publishing(publication) else {
-            return Unpublished::Nothing;
-        };
-        let revision = state.published.revision;
-        cursor.differs |= own.is_given_up || own.outlet.backlog.last() > cursor.revision;
-        if cursor.differs {
-            own.set_cursor(cursor, state);
-            if lacks_events {
-                return Unpublished::Nothing;
-            }
-            own.begin_history(revision);
-            return Unpublished::Tree {
-                tree: state.published.tree.clone(),
-                revision,
-            };
-        }
-        own.recent.forget_upto(cursor.revision);
-        let next = own.recent.iter().take(REVISIONS_MAX);
-        let next: Vec<Revised> = next
-            .map(|revision| Revised::clone(&revision.revised))
-            .collect();
-        if next.is_empty() {
-            cursor.go_to(revision);
-        }
-        own.set_cursor(cursor, state);
-        match next.is_empty() {
-            true => Unpublished::Nothing,
-            false => Unpublished::Revisions(next),
-        }
-    }
 }
 
 impl Publishing {
     fn set_cursor(&mut self, cursor: TopicCursor, state: &mut State) {
         // A cursor that only passed revisions without records need not be logged, unless it frees a part of the backlog.
         let logged = self.outlet.logged_revision(&state.head).unwrap_or(0);
-        let frees =
-            self.recorded.is_some() && logged < cursor.revision.min(self.outlet.backlog.last());
+        let frees = logged < cursor.revision.min(self.outlet.backlog.last());
         self.is_logged &= self.cursor.as_ref().is_some_and(|own| {
             !frees
                 && (&own.position, own.records_of_next, own.differs)

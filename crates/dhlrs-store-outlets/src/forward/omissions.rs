@@ -133,7 +133,7 @@ impl Omissions {
             .publishing
             .iter()
             .filter(|own| own.keeps_history)
-            .flat_map(|own| &own.recorded);
+            .map(|own| &own.recorded);
         if let Ok(Reply::Written(written)) = result
             && written.changed == Some(false)
             && intent.cause.is_empty()
@@ -156,5 +156,5 @@ impl Omissions {
 }
 
 fn recorded(forwards: &Forwards) -> impl Iterator<Item = &Recorded> {
-    forwards.publishing.iter().flat_map(|own| &own.recorded)
+    forwards.publishing.iter().map(|own| &own.recorded)
 }

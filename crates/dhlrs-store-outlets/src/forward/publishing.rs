@@ -51,12 +51,8 @@ pub struct Publishing {
     pub(crate) keeps_history: bool,
     /// The revisions that are newer than the backlog's entries.
     pub(super) recent: Recent,
-    /// Translates revisions to records. `None`: the driver accepts only untranslated revisions, so the backlog has no
-    /// entries.
-    pub(crate) recorded: Option<Recorded>,
-    /// Whether the driver receives the whole tree next, in which case no revision is kept. Used only for a driver that
-    /// accepts only untranslated revisions.
-    pub(super) is_given_up: bool,
+    /// Translates revisions to records.
+    pub(crate) recorded: Recorded,
     /// The newest cursor. `None` until the store has opened, and while another leader's cursor is newer.
     pub(super) cursor: Option<TopicCursor>,
     /// The revision of the cursor in the checkpoint. In a strong store, or if an earlier release wrote the checkpoint,
@@ -91,9 +87,8 @@ impl Publishing {
             outlet,
             pattern: pattern.clone(),
             recent: Recent::default(),
-            recorded: None,
+            recorded: Recorded::new(pattern),
             keeps_history: false,
-            is_given_up: false,
             cursor: None,
             checkpointed_upto: 0,
             skipped_upto: 0,
@@ -112,34 +107,24 @@ impl Publishing {
         cause::copy_id(self.outlet.sender.plain_id, 0, None)
     }
 
-    pub(super) fn waiting(&self) -> Amount {
+    pub fn waiting(&self) -> Amount {
         self.outlet
             .backlog
             .waiting_upto(u64::MAX)
             .followed_by(self.recent.amount())
     }
 
-    /// Returns the number of revisions up to `published` that the topic lacks.
-    pub fn unpublished_revisions(&self, published: u64) -> u64 {
-        match &self.cursor {
-            Some(cursor) if self.is_given_up => published.saturating_sub(cursor.revision),
-            _ => self.waiting().changes,
-        }
-    }
-
     /// Continues from a checkpoint of this revision.
     pub(super) fn begin_history(&mut self, revision: u64) {
         self.translate_upto(revision);
         self.recent = Recent::default();
-        self.is_given_up = false;
         self.outlet.backlog.begin_history(revision, revision);
     }
 
     /// Keeps a revision if the publication has begun and the revision affects the publication.
     pub(super) fn take(&mut self, head: &Head, revised: &Arc<Revised>) {
         let revision = revised.changes.meta.revision;
-        let cursor = self.cursor.as_ref().or(head.topics.get(&self.outlet.id));
-        let Some(cursor) = cursor.filter(|_| !self.is_given_up) else {
+        let Some(cursor) = self.cursor.as_ref().or(head.topics.get(&self.outlet.id)) else {
             self.recent = Recent::default();
             return self.outlet.backlog.forget_upto(revision);
         };
@@ -152,23 +137,16 @@ impl Publishing {
             incarnation: head.revision_at(revision).incarnation,
             revised: revised.clone(),
         });
-        if self.recorded.is_some() {
-            while self.recent.bytes() > RECENT_BYTES_MAX && self.translate_first(u64::MAX) {}
-        } else if self.recent.bytes() as u64 > self.outlet.backlog.bytes_max() {
-            self.forget_queue(revision);
-        }
+        while self.recent.bytes() > RECENT_BYTES_MAX && self.translate_first(u64::MAX) {}
     }
 
     /// Moves the oldest recent revision to the backlog, unless it comes after `upto`. Returns whether a revision was
     /// moved.
     pub(super) fn translate_first(&mut self, upto: u64) -> bool {
-        let Some(recorded) = &self.recorded else {
-            return false;
-        };
         let Some(revision) = self.recent.pop_upto(upto) else {
             return false;
         };
-        let payload = revision.payload(recorded);
+        let payload = revision.payload(&self.recorded);
         if !payload.nodes.is_empty() {
             let entry = Entry::new(revision.number(), revision.wall_ms(), &payload);
             self.outlet.backlog.push(revision.number(), entry);
@@ -192,13 +170,6 @@ impl Publishing {
                 .backlog
                 .push(revision, Some(Entry::marker(revision)));
         }
-    }
-
-    /// Stops keeping revisions from `revision` onwards, until the driver has fetched the whole tree.
-    fn forget_queue(&mut self, revision: u64) {
-        self.recent = Recent::default();
-        self.outlet.backlog.forget_upto(revision);
-        self.is_given_up = true;
     }
 
     pub(super) fn keep_within_bound(&mut self, state: &mut State) {
@@ -234,9 +205,7 @@ impl Publishing {
 
     fn lacks_nothing(&self, cursor: &TopicCursor) -> bool {
         let last = self.recent.iter().next_back().map(Untranslated::number);
-        !self.is_given_up
-            && !cursor.differs
-            && last.unwrap_or(self.outlet.backlog.last()) <= cursor.revision
+        !cursor.differs && last.unwrap_or(self.outlet.backlog.last()) <= cursor.revision
     }
 
     /// Returns the cursor for a checkpoint of this revision. `unnotified` are the changes in the checkpoint that this
@@ -285,13 +254,9 @@ impl Publishing {
     }
 
     /// Returns the cursor of a new publication. Its topic gets the changes from now on, and the current values.
-    fn first_cursor(&self, head: &Head) -> TopicCursor {
+    fn first_cursor(head: &Head) -> TopicCursor {
         TopicCursor {
-            revision: if self.recorded.is_some() {
-                head.revision
-            } else {
-                0
-            },
+            revision: head.revision,
             differs: true,
             ..TopicCursor::default()
         }
@@ -308,7 +273,6 @@ impl Publishing {
             .map_or(u64::MAX, |cursor| cursor.revision);
         self.cursor.take_if(|cursor| cursor.revision <= logged);
         self.recent.forget_upto(logged);
-        self.is_given_up = false;
     }
 
     pub(super) fn take_over(&mut self, state: &mut State) {
@@ -320,7 +284,7 @@ impl Publishing {
             .max_by_key(|cursor| cursor.revision);
         let mut cursor = newest
             .cloned()
-            .unwrap_or_else(|| self.first_cursor(&state.head));
+            .unwrap_or_else(|| Self::first_cursor(&state.head));
         cursor.differs |= logged.is_none_or(|logged| logged.differs);
         cursor.go_to(self.checkpointed_upto);
         self.cursor = Some(cursor);
@@ -389,9 +353,7 @@ impl Forwarding<'_> {
             own.outlet.take_up(head, first_time);
             if first_time {
                 let logged = head.topics.get(&own.outlet.id).cloned();
-                let mut cursor = logged.unwrap_or_else(|| own.first_cursor(head));
-                cursor.differs |=
-                    own.recorded.is_none() && own.outlet.backlog.last() > cursor.revision;
+                let mut cursor = logged.unwrap_or_else(|| Publishing::first_cursor(head));
                 cursor.go_to(own.checkpointed_upto);
                 own.recent.forget_upto(cursor.revision);
                 own.cursor = Some(cursor);

@@ -3,7 +3,7 @@
 use dhlrs_bag::SubscriberId;
 use dhlrs_store_core::durable::cursor::TopicCursor;
 use dhlrs_store_core::error::StoreError;
-use dhlrs_store_outlets::{EchoFilter, Lacking, Publication, TopicFinding, Unpublished};
+use dhlrs_store_outlets::{EchoFilter, Lacking, Publication, TopicFinding};
 
 use crate::store::Store;
 
@@ -51,13 +51,11 @@ impl Store {
         self.serving.forwards.echo_filter()
     }
 
-    /// Returns the number of revisions that the topic of a publication lacks. If the queue was discarded, this counts
-    /// all revisions after the last revision in the topic.
+    /// Returns the number of revisions that the topic of a publication lacks.
     #[must_use]
     pub fn unpublished_revisions(&self, publication: usize) -> u64 {
-        let revision = self.state.published.revision;
         let publishing = self.serving.forwards.publishing.get(publication);
-        publishing.map_or(0, |own| own.unpublished_revisions(revision))
+        publishing.map_or(0, |own| own.waiting().changes)
     }
 
     /// Whether a neighbour has reported that it has events which this replica lacks.
@@ -66,19 +64,11 @@ impl Store {
         self.kind.lacks_events(&self.serving.neighbours)
     }
 
-    /// Records the progress of a publication's topic, and returns the changes that the topic lacks.
+    /// Records the progress of a publication's topic, and returns the changes that the topic lacks. `None`: the store does
+    /// not send at present.
     ///
     /// The same revisions are returned until the cursor has passed them. The cursor is logged within a second, so a
     /// restart may repeat the last revisions.
-    pub fn unpublished(&mut self, publication: usize, cursor: TopicCursor) -> Unpublished {
-        let lacks_events = self.kind.lacks_events(&self.serving.neighbours);
-        self.writer()
-            .forwarding()
-            .unpublished(publication, cursor, lacks_events)
-    }
-
-    /// Like [`unpublished`](Self::unpublished), after [`configure_outlets`](Self::configure_outlets). `None`: the store does
-    /// not send at present.
     pub fn lacking(&mut self, publication: usize, cursor: TopicCursor) -> Option<Lacking> {
         let lacks_events = self.kind.lacks_events(&self.serving.neighbours);
         self.writer()

@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_bag::{Edit, GuardedEdit, Snapshot};
 use dhlrs_process_testkit::Random;
 use dhlrs_store::{
-    Config, Input, NodeRecord, Publication, Recorded, StoreErrorKind, TopicCursor, Unpublished,
+    Config, Input, NodeRecord, Publication, Recorded, StoreErrorKind, TopicCursor, TopicFinding,
 };
 use dhlrs_wire::Request;
 
 use crate::bench::{Bench, config, local, path, resolvers, set};
 
 const PATTERN: &str = "orders.**";
+/// More writes than the recent revisions and the backlog of `small` hold together.
+const OVERFLOWING_WRITES: usize = 2_000;
 
 fn publications() -> Vec<Publication> {
     vec![Publication {
@@ -29,6 +31,12 @@ fn small() -> Config {
 
 fn bench() -> Bench {
     Bench::publishing(small(), resolvers(), publications())
+}
+
+fn overflow(bench: &mut Bench) {
+    for number in 0..OVERFLOWING_WRITES {
+        bench.set("orders.o1", format!("{number:>200}").as_str());
+    }
 }
 
 /// A topic, and the program that appends to it.
@@ -80,64 +88,69 @@ impl Publisher {
     /// Appends at most so many records; `false` if there is nothing to do.
     fn step(&mut self, bench: &mut Bench, most: usize) -> bool {
         let known = self.cursor.take().or_else(|| self.connect(bench));
-        let Some(mut cursor) = known else {
+        let Some(lacking) = known.and_then(|cursor| bench.store.lacking(0, cursor)) else {
             return false;
         };
-        let asked = cursor.clone();
-        let next = bench.store.unpublished(0, asked);
         bench.handle(Input::Tick);
-        let is_idle = matches!(next, Unpublished::Nothing);
-        match next {
-            Unpublished::Nothing => {}
-            Unpublished::Tree { tree, revision } => {
-                self.comparisons += 1;
-                let shown = self.shown();
-                let now: BTreeMap<String, NodeRecord> = (self.recorded.all(&tree))
-                    .map(|record| (record.path.to_string(), record))
-                    .collect();
-                let gone = shown.keys().filter(|path| !now.contains_key(*path));
-                let gone = gone.map(|at| NodeRecord {
-                    path: path(at),
-                    body: None,
-                });
-                let new = now
-                    .values()
-                    .filter(|record| shown.get(record.path.as_str()) != record.body.as_ref());
-                let differing: Vec<_> = gone.chain(new.cloned()).collect();
-                let is_whole = differing.len() <= most;
-                let appended = differing.into_iter().take(most);
-                self.topic.extend(appended.map(|record| (None, record)));
-                cursor = TopicCursor {
-                    revision: if is_whole { revision } else { cursor.revision },
-                    records_of_next: 0,
-                    position: None,
-                    differs: !is_whole,
-                };
-            }
-            Unpublished::Revisions(revisions) => {
-                let there: BTreeSet<_> = self.topic.iter().filter_map(|(id, _)| *id).collect();
-                let mut left = most;
-                'all: for revised in &revisions {
-                    let revision = revised.changes.meta.revision;
-                    for (number, record) in (0..).zip(self.recorded.records(revised)) {
-                        if there.contains(&(revision, number)) {
-                            continue;
-                        }
-                        if left == 0 {
-                            cursor.records_of_next = number;
-                            break 'all;
-                        }
-                        left -= 1;
-                        self.topic.push((Some((revision, number)), record));
-                    }
-                    cursor.revision = revision;
-                    cursor.records_of_next = 0;
+        let mut cursor = lacking.cursor;
+        let is_idle = lacking.revisions.is_empty() && !cursor.differs;
+        let there: BTreeSet<_> = self.topic.iter().filter_map(|(id, _)| *id).collect();
+        let mut left = most;
+        'all: for pending in &lacking.revisions {
+            let revision = pending.number();
+            let payload = pending.payload(&self.recorded).unwrap();
+            let records = payload.into_iter().flat_map(|payload| payload.nodes);
+            for (number, (at, body)) in (0..).zip(records) {
+                if there.contains(&(revision, number)) {
+                    continue;
                 }
+                if left == 0 {
+                    cursor.records_of_next = number;
+                    break 'all;
+                }
+                left -= 1;
+                let record = NodeRecord {
+                    path: path(&at),
+                    body,
+                };
+                self.topic.push((Some((revision, number)), record));
             }
+            cursor.revision = revision;
+            cursor.records_of_next = 0;
+        }
+        if let Some((tree, revision)) = lacking.tree.filter(|_| cursor.differs && left > 0)
+            && self.compare(&tree, left)
+        {
+            (cursor.revision, cursor.differs) = (revision, false);
+            bench
+                .store
+                .note_topic(0, TopicFinding::Compared { spared: 0 });
         }
         cursor.position = Some(self.topic.len().to_string());
         self.cursor = Some(cursor);
         !is_idle
+    }
+
+    /// Appends at most so many differences from the tree. Returns whether they were all.
+    fn compare(&mut self, tree: &Snapshot, most: usize) -> bool {
+        self.comparisons += 1;
+        let shown = self.shown();
+        let now: BTreeMap<String, NodeRecord> = (self.recorded.all(tree))
+            .map(|record| (record.path.to_string(), record))
+            .collect();
+        let gone = shown.keys().filter(|path| !now.contains_key(*path));
+        let gone = gone.map(|at| NodeRecord {
+            path: path(at),
+            body: None,
+        });
+        let new = now
+            .values()
+            .filter(|record| shown.get(record.path.as_str()) != record.body.as_ref());
+        let differing: Vec<_> = gone.chain(new.cloned()).collect();
+        let is_whole = differing.len() <= most;
+        let appended = differing.into_iter().take(most);
+        self.topic.extend(appended.map(|record| (None, record)));
+        is_whole
     }
 
     #[track_caller]
@@ -206,11 +219,10 @@ fn the_backlog_is_bounded_and_the_topic_is_compared_instead() {
     let mut bench = bench();
     let mut publisher = Publisher::new();
     publisher.finish(&mut bench);
-    for number in 0..200 {
-        bench.set("orders.o1", number);
-    }
+    overflow(&mut bench);
     publisher.finish(&mut bench);
-    assert_eq!((publisher.comparisons, publisher.topic.len()), (2, 1));
+    assert_eq!(publisher.comparisons, 2);
+    assert!(publisher.topic.len() < OVERFLOWING_WRITES);
 }
 
 #[test]
@@ -218,15 +230,13 @@ fn dropped_changes_are_still_missing_after_a_checkpoint_and_a_restart() {
     let mut bench = bench();
     let mut publisher = Publisher::new();
     publisher.finish(&mut bench);
-    for number in 0..200 {
-        bench.set("orders.o1", number);
-    }
+    overflow(&mut bench);
     for number in 0..100 {
         bench.set("other", number);
         bench.handle(Input::Checkpointed { is_written: true });
     }
     assert!(bench.image.is_some());
-    assert!(bench.store.unpublished_revisions(0) >= 200);
+    assert!(bench.store.unpublished_revisions(0) > 0);
     bench.restart_as(small(), resolvers());
     publisher.cursor = None;
     publisher.finish(&mut bench);

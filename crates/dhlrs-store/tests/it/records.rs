@@ -1,7 +1,7 @@
 //! Revisions as topic records, for programs that know nothing of stores.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
-use dhlrs_store::{Publication, Recorded, TopicCursor, Unpublished, content_from_json};
+use dhlrs_store::{Publication, Recorded, TopicCursor, content_from_json};
 
 use crate::bench::{Bench, config, path, resolvers, set};
 
@@ -13,28 +13,17 @@ fn records(pattern: &str, transactions: Vec<Vec<GuardedEdit>>) -> Vec<String> {
     };
     let recorded = Recorded::new(&publication.pattern);
     let mut bench = Bench::publishing(config(true), resolvers(), vec![publication]);
-    let cursor = bench.store.topic_cursor(0).unwrap().clone();
-    let Unpublished::Tree { revision, .. } = bench.store.unpublished(0, cursor) else {
-        panic!("a new topic is compared");
-    };
     for transaction in transactions {
         bench.write(transaction).unwrap();
     }
-    let cursor = TopicCursor {
-        revision,
-        ..TopicCursor::default()
-    };
-    let revisions = match bench.store.unpublished(0, cursor) {
-        Unpublished::Revisions(revisions) => revisions,
-        Unpublished::Nothing => Vec::new(),
-        other => panic!("{other:?}"),
-    };
+    let lacking = bench.store.lacking(0, TopicCursor::default()).unwrap();
     let mut lines = Vec::new();
-    for revised in &revisions {
-        lines.extend(recorded.records(revised).map(|record| {
-            let body = record.body.unwrap_or_else(|| "-".to_owned());
-            format!("{} {body}", record.path)
-        }));
+    for revision in &lacking.revisions {
+        let records = revision.payload(&recorded).unwrap().unwrap().nodes;
+        let line = |(path, body): (String, Option<String>)| {
+            format!("{path} {}", body.as_deref().unwrap_or("-"))
+        };
+        lines.extend(records.into_iter().map(line));
         lines.push("/".to_owned());
     }
     lines
