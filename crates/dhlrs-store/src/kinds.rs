@@ -91,12 +91,9 @@ impl KindName {
         }
     }
 
-    /// Returns the error for a kind that this build lacks. The kind and its feature have the same name.
+    /// Returns the error for a kind that this build lacks.
     pub(crate) fn lacks_feature(self) -> StoreError {
-        let what = format!(
-            "a store of the kind `{self}` needs the feature `{self}` of dhlrs, and this program was built without it"
-        );
-        StoreError::new(StoreErrorKind::Feature, what)
+        StoreError::new(StoreErrorKind::Feature, missing_kind(&self.to_string()))
     }
 
     pub(crate) const fn authority(self) -> Authority {
@@ -118,6 +115,20 @@ impl fmt::Display for KindName {
             Self::Mirror => "mirror",
         })
     }
+}
+
+/// Returns the message for a kind of store that this build lacks. A kind and its feature have the same name.
+#[must_use]
+pub fn missing_kind(kind: &str) -> String {
+    missing_feature(&format!("a store of the kind `{kind}`"), kind)
+}
+
+/// Returns the message for a kind, an option or a directory whose feature this build lacks.
+#[must_use]
+pub fn missing_feature(subject: &str, feature: &str) -> String {
+    format!(
+        "{subject} needs the feature `{feature}` of dhlrs, and this program was built without it"
+    )
 }
 
 /// The kind-independent parts of a store. Each kind borrows the parts that it needs.

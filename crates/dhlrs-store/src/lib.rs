@@ -120,7 +120,6 @@ pub use dhlrs_store_core::state::session::{
 pub use dhlrs_store_core::write::intent::CONSUMED_PREFIX;
 pub use dhlrs_store_outlets::{
     EchoFilter, Lacking, Mirroring, PUBLICATIONS_MAX, PendingRevision, Publication, TopicFinding,
-    Unpublished,
 };
 #[cfg(feature = "replicated")]
 pub use dhlrs_store_replica::{
@@ -132,8 +131,8 @@ pub use dhlrs_store_rules::{
     EVALUATION_BYTES_MAX, Reacts, RuleConfig, Workers, check_writes, rules_facts, rules_read,
 };
 pub use dhlrs_store_search::{Cursor as SearchCursor, IndexedField};
-pub use kinds::cluster_layout;
 pub use kinds::feature::{feature_of_chunk, feature_of_record};
+pub use kinds::{cluster_layout, missing_feature, missing_kind};
 pub use migrate::{old_sessions, records_with_writers};
 pub use past::blob_scan::BlobScan;
 pub use past::branch::{EncodedAnswer, NEIGHBOURS_MAX, PastBranch};

@@ -40,20 +40,16 @@ fn a_store_without_any_log_file_is_damaged() {
 }
 
 #[test]
-fn without_its_newest_log_file_a_store_begins_one_new_incarnation() {
+fn without_its_newest_log_file_a_store_opens_only_as_restored() {
     let world = World::new();
     let (dir, first) = written(&world);
-    // The digits of a write's incarnation that restarts keep, and whether the node has warned.
-    let run = || {
-        let server = world.serve(&["--name", "m/p", "--data", &dir]);
+    // The digits of a write's incarnation that restarts keep.
+    let run = |more: &[&str]| {
+        let server = world.serve(&[&["--name", "m/p", "--data", &dir], more].concat());
         let told = server.dhlrs(&world, &["set", "//main/b", "4", "--json"]);
         let told: serde_json::Value = serde_json::from_str(&told.ok()).unwrap();
-        let log = server.terminate().err;
-        let warned = log.contains("the newest log file is missing");
-        (
-            told["incarnation"].as_str().unwrap()[..8].to_owned(),
-            warned,
-        )
+        server.terminate();
+        told["incarnation"].as_str().unwrap()[..8].to_owned()
     };
     // A start joins a small file with the next one, so only a large one stays beside it.
     let server = world.serve(&["--name", "m/p", "--data", &dir]);
@@ -62,16 +58,27 @@ fn without_its_newest_log_file_a_store_begins_one_new_incarnation() {
         .dhlrs_with(&server.words(&["set", "--stdin"]), lines.as_bytes())
         .ok();
     server.terminate();
-    let (old, warned) = run();
-    assert!(!warned);
+    let old = run(&[]);
     let newest = first.with_file_name("00000000000000000003.log");
+    let content = fs::read(&newest).unwrap();
+    fs::remove_file(&newest).unwrap();
+    let listen = ["--listen", "ws://127.0.0.1:0"];
+    let refused = world.dhlrs(&[&["serve", "--name", "m/p", "--data", &dir], &listen[..]].concat());
+    let says_remedy = |part| refused.err.contains(part);
+    assert!(
+        says_remedy("the newest log file is missing") && says_remedy("--restored"),
+        "{refused:?}"
+    );
+    // The refused start has changed nothing, so the file can come back.
+    fs::write(&newest, content).unwrap();
+    world.dhlrs(&["verify", &dir]).ok();
     fs::remove_file(&newest).unwrap();
     let done = world.dhlrs(&["verify", &dir]);
     done.fails(1);
     assert!(done.out.contains(newest.to_str().unwrap()), "{done:?}");
-    let (new, warned) = run();
-    assert!(warned && new != old);
-    assert_eq!(run(), (new, false));
+    let new = run(&["--restored"]);
+    assert_ne!(new, old);
+    assert_eq!(run(&[]), new);
     world.dhlrs(&["verify", &dir]).ok();
 }
 

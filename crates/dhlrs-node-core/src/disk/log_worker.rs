@@ -256,7 +256,7 @@ impl Worker {
                 %error,
                 "a damaged part of the log was skipped. The tree is complete, but the changes in the log's first \
                  {covers} batches are lost: a watch that resumes in that range ends as compacted, and forwards skip \
-                 the unsent changes in it. Compare the target of each forward with this store"
+                 the unsent changes in it, and report a gap"
             );
         }
     }

@@ -103,7 +103,7 @@ impl NodeDriver {
         config.replication = Some(replication.clone());
         let store_id = config.store_id();
         config.logged = durable.is_some();
-        config.restored = has_lost_changes(durable, &name)? || opener.restored;
+        config.restored = is_restored(durable, &name, opener.restored)?;
         let follows_power_cut = durable
             .map(|data| data.may_lack_batches(&name))
             .transpose()?;
@@ -131,8 +131,7 @@ impl NodeDriver {
             StoreKind::Rules { rule_config } => engine.open_rules(config, resolvers, rule_config),
             #[cfg(not(feature = "rules"))]
             StoreKind::Rules { .. } => {
-                let message =
-                    format!("store {name}: a store of the kind `rules` needs the feature `rules`");
+                let message = format!("store {name}: {}", dhlrs_store::missing_kind("rules"));
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             StoreKind::Mirror(mirroring) => engine.open_mirror(config, resolvers, mirroring),
@@ -238,24 +237,24 @@ impl NodeDriver {
     }
 }
 
-/// Warns if the newest log file of a store was deleted. The rest of the log is treated like a restored backup.
-fn has_lost_changes(
+/// Whether a store opens as a restored one. A store without its newest log file opens only if the start declares a restore,
+/// because the file cannot be put back afterwards.
+fn is_restored(
     data: Option<&dyn DataDirectory>,
     store: &StoreName,
+    is_declared: bool,
 ) -> Result<bool, NodeError> {
     if data.map(|data| data.is_backup(store)).transpose()? == Some(true) {
         tracing::warn!(%store, "the store comes from a backup, and begins a new incarnation, as with --restored");
         return Ok(true);
     }
     let missing = data.map(|data| data.missing_log_file(store)).transpose()?;
-    let Some(error) = missing.flatten() else {
-        return Ok(false);
+    let Some(error) = missing.flatten().filter(|_| !is_declared) else {
+        return Ok(is_declared);
     };
-    tracing::warn!(
-        %store,
-        %error,
-        "the newest log file is missing. The store begins a new incarnation without the changes in it, as with --restored. \
-         Do not put the file back now: it would replace newer changes"
+    let what = format!(
+        "store {store}: the newest log file is missing. Put it back, or start once with --restored \
+         (`NodeBuilder::restored`) to go on without its changes"
     );
-    Ok(true)
+    Err(NodeError::caused_by(NodeErrorKind::Config, what, error))
 }
