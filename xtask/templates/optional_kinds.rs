@@ -105,7 +105,7 @@ async fn refuses_options() -> Result {
     assert!(
         error
             .to_string()
-            .contains("shop: a broker topic needs the feature `topics`"),
+            .contains("shop: a broker topic needs the feature `nats`"),
         "{error}"
     );
     Ok(())

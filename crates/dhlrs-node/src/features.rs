@@ -3,12 +3,12 @@
 //! The whole start fails, before any log opens. A node that ran beside a closed store would trim the store's history, and
 //! could not revoke its grants. The features of this crate decide, because another crate may turn a feature on further down.
 
-use std::fmt::Display;
 use std::path::Path;
 
 use dhlrs_node_core::internal::{DataDirectory, text_file};
 use dhlrs_node_core::{NodeError, NodeErrorKind, StoreOptions, StoreTemplate};
 use dhlrs_storage::file_names::JOINED;
+use dhlrs_store::{missing_feature, missing_kind};
 use dhlrs_wire::access::words_of_lines;
 
 pub(crate) fn check_options(
@@ -20,7 +20,8 @@ pub(crate) fn check_options(
             .needed_features()
             .find(|(_, feature)| !is_built(feature))
         {
-            return Err(mistake(refusal(options.name()?.as_str(), subject, feature)));
+            let (store, missing) = (options.name()?, missing_feature(subject, feature));
+            return Err(mistake(format!("store {store}: {missing}")));
         }
     }
     templates
@@ -55,15 +56,14 @@ pub(crate) fn check_directory(
             check_kind(store, "replicated")?;
         }
     }
-    Err(mistake(lacks(
+    Err(mistake(missing_feature(
         "the data directory of an invited node",
         "replicated",
     )))
 }
 
-/// A kind and its feature have the same name.
 pub(crate) fn refusal_of_kind(store: &str, kind: &str) -> String {
-    refusal(store, format_args!("a store of the kind `{kind}`"), kind)
+    format!("store {store}: {}", missing_kind(kind))
 }
 
 fn check_kind(store: &str, kind: &str) -> Result<(), NodeError> {
@@ -74,19 +74,12 @@ fn check_kind(store: &str, kind: &str) -> Result<(), NodeError> {
 }
 
 fn is_built(feature: &str) -> bool {
-    cfg!(feature = "replicated") && feature == "replicated"
-        || cfg!(feature = "rules") && feature == "rules"
-        || cfg!(feature = "topics") && feature == "topics"
-}
-
-fn refusal(store: &str, subject: impl Display, feature: &str) -> String {
-    format!("store {store}: {}", lacks(subject, feature))
-}
-
-fn lacks(subject: impl Display, feature: &str) -> String {
-    format!(
-        "{subject} needs the feature `{feature}` of dhlrs, and this program was built without it"
-    )
+    match feature {
+        "replicated" => cfg!(feature = "replicated"),
+        "rules" => cfg!(feature = "rules"),
+        // Each broker implies `topics`. With `topics`, parsing a URL refuses a broker that has no transport.
+        _ => cfg!(feature = "topics"),
+    }
 }
 
 fn mistake(message: String) -> NodeError {

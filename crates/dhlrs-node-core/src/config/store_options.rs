@@ -156,8 +156,15 @@ impl StoreOptions {
     #[doc(hidden)]
     pub fn needed_features(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let has_replica_topic = !self.topics.is_empty();
-        let has_topic =
-            has_replica_topic || !self.publications.is_empty() || !self.consumed.is_empty();
+        let others = self.publications.iter().chain(&self.consumed);
+        let mut urls = self.topics.iter().chain(others.map(|(_, url)| url));
+        let topic_feature = urls.next().map(|url| {
+            let scheme = url.split([':', '+']).next();
+            let mut brokers = ["nats", "redis", "kafka", "mqtt"].into_iter();
+            brokers
+                .find(|name| scheme == Some(*name))
+                .unwrap_or("topics")
+        });
         let needs = [
             matches!(self.kind, StoreKind::Replicated)
                 .then_some(("a store of the kind `replicated`", "replicated")),
@@ -166,7 +173,7 @@ impl StoreOptions {
             self.fetches_attachments
                 .then_some(("the option `fetch_attachments`", "replicated")),
             has_replica_topic.then_some(("the option `topic`", "replicated")),
-            has_topic.then_some(("a broker topic", "topics")),
+            topic_feature.map(|feature| ("a broker topic", feature)),
         ];
         needs.into_iter().flatten()
     }
