@@ -12,6 +12,7 @@ export const FILE_ATTRIBUTES = ["blob", "file", "mime", "size"];
 
 /** A download with a token passes through the page's memory. */
 const DOWNLOAD_BYTES_MAX = 512 << 20;
+/** A larger image has no thumbnail, and can still be downloaded. */
 const THUMBNAIL_BYTES_MAX = 16 << 20;
 const THUMBNAIL_PX = 480;
 /** The side of a thumbnail in a table. It has twice the pixels of its place, for dense screens. */

@@ -9,6 +9,7 @@ import { attributeOf, linkTo, presentRow } from "./places.js";
 
 /** @import { Json } from "./monitor.js" */
 
+/** Further conflicts are only counted. */
 const SHOWN_CONFLICTS_MAX = 50;
 const READ_PAUSE_MS = 2_000;
 /** The pause after a read, as a multiple of its duration. A read walks the whole tree. */

@@ -13,6 +13,7 @@ export const HISTORY_EVENTS_MAX = 200;
 /** The last step of the hidden bag node in which one replica counts its adds to a counter. */
 export const TALLY = /\.sum\\~[0-9a-f]{32}$/;
 
+/** `dhlrs log` shows the older writes of a bag node. */
 const SHOWN_WRITES_MAX = 20;
 const WRITE_LINES_MAX = 8;
 /** The attributes that keep the form of a document. */

@@ -7,6 +7,7 @@ import { canonical, isAtOrBelow, linkTo } from "./places.js";
 
 /** @import { Monitor } from "./monitor.js" */
 
+/** The filter finds further stores. */
 const LISTED_STORES_MAX = 100;
 /** With more stores, the list has a filter. */
 const UNFILTERED_STORES_MAX = 12;

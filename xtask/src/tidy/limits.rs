@@ -7,12 +7,7 @@ use crate::{Workspace, XtaskError};
 
 const PAGE: &str = "docs/reference/limits.md";
 /// The sections with constants in Python or JavaScript.
-const UNCHECKED_SECTIONS: &[&str] = &[
-    "The Python client",
-    "The JavaScript client",
-    "The inspector",
-    "Browser replicas",
-];
+const UNCHECKED_SECTIONS: &[&str] = &["The Python client", "The JavaScript client"];
 /// The beginning of each call that makes a duration, and its unit in ms.
 const DURATIONS: &[(&str, u64)] = &[
     ("Duration::from_millis(", 1),

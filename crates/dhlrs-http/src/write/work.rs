@@ -18,6 +18,7 @@ use crate::response::json_answer;
 use crate::state::Api;
 use crate::state::stream_slots::reserve;
 
+/// The maximum size of a worker's id. A longer id is refused.
 const WORKER_ID_BYTES_MAX: usize = 64;
 
 #[derive(Deserialize)]

@@ -9,6 +9,7 @@ use dhlrs_wire::EXTRAS_MAX;
 
 use crate::values::target::PathTarget;
 
+/// The maximum number of lines in one batch. A further line begins the next batch.
 const BATCH_LINES_MAX: usize = 1_000;
 /// The maximum number of lines with a TTL per batch. A write carries at most `EXTRAS_MAX` options, and each TTL counts
 /// as one. Some options are reserved for `--confirm` and `--if-locked`.

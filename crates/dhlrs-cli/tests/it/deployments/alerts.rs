@@ -51,7 +51,7 @@ fn labels_of(metric: &str) -> Vec<String> {
     let Some((_, row)) = page.split_once(&format!("| `dhlrs_{metric}` |")) else {
         panic!("there is no metric dhlrs_{metric}");
     };
-    let labels = row.split('|').nth(1).unwrap().split(',');
+    let labels = row.split('|').next().unwrap().split(',');
     labels
         .chain(["instance", "job"])
         .map(|label| label.trim().to_owned())

@@ -16,10 +16,10 @@ const OPENING: &str = "\
 # Metrics
 
 `/metrics` exports these Prometheus metrics. [Alert rules](../guides/containers.md#prometheus) are included. A metric is absent if
-the node does not use the feature. If its description begins with \"Whether\", its value is 1 or 0.
+the node does not use the feature. A name that ends in `_total` is a counter, and the others are gauges. \"Whether\" means 1 or 0.
 
-| metric | type | labels | meaning |
-|---|---|---|---|
+| metric | labels | meaning |
+|---|---|---|
 ";
 
 #[test]
@@ -35,14 +35,15 @@ fn the_page_lists_each_metric() {
     for (name, rows, _, kind, help) in METRICS {
         let (labels, _) = rows.of(&one_of_each).remove(0);
         let labels = Vec::from_iter(labels.iter().map(|(label, _)| *label)).join(", ");
-        let (ending, kind) = match kind {
-            Kind::Counter | Kind::TotalSeconds => ("_total", "counter"),
-            Kind::Gauge | Kind::Seconds | Kind::Is(_) => ("", "gauge"),
+        let ending = match kind {
+            Kind::Counter | Kind::TotalSeconds => "_total",
+            Kind::Gauge | Kind::Seconds | Kind::Is(_) => "",
         };
-        page += &format!("| `dhlrs_{name}{ending}` | {kind} | {labels} | {help} |\n");
+        page += &format!("| `dhlrs_{name}{ending}` | {labels} | {help} |\n");
     }
-    page +=
-        &format!("| `dhlrs_{DURATIONS_NAME}` | histogram | method, code | {DURATIONS_HELP} |\n");
+    page += &format!(
+        "| `dhlrs_{DURATIONS_NAME}` | method, code | {DURATIONS_HELP}, as a histogram |\n"
+    );
     if env::var_os("DHLRS_WRITE_PAGES").is_some() {
         fs::write(PAGE, &page).unwrap();
     }
