@@ -21,7 +21,6 @@ use std::{fmt, path::PathBuf};
 
 pub use clippy_config::clippy_config;
 pub(crate) use graph::packages_of;
-pub(crate) use jobs::lines_of_library;
 pub use links::broken_links;
 pub use manifests::names;
 pub use sources::{CODE_LINES_MAX, lib_rs, source_file};

@@ -26,18 +26,22 @@ impl fmt::Display for ParseHashError {
 }
 
 /// The reason why an outline is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OutlineErrorKind {
     /// The blob is larger than [`BLOB_BYTES_MAX`]. Split the file into several blobs.
+    #[error("a blob must have at most {BLOB_BYTES_MAX} bytes")]
     TooLarge,
     /// A piece other than the last is not [`PIECE_BYTES`] long.
+    #[error("each piece but the last must have {PIECE_BYTES} bytes")]
     BadPiece,
     /// The number of hashes differs from the number of pieces that the size implies.
+    #[error("an outline must have one hash for each piece of the blob")]
     BadCount,
 }
 
 /// The error for pieces or hashes that do not form a valid outline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{kind}")]
 pub struct OutlineError {
     kind: OutlineErrorKind,
 }
@@ -51,21 +55,5 @@ impl OutlineError {
     #[must_use]
     pub const fn kind(&self) -> OutlineErrorKind {
         self.kind
-    }
-}
-
-impl fmt::Display for OutlineError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.kind {
-            OutlineErrorKind::TooLarge => {
-                write!(f, "a blob must have at most {BLOB_BYTES_MAX} bytes")
-            }
-            OutlineErrorKind::BadPiece => {
-                write!(f, "each piece but the last must have {PIECE_BYTES} bytes")
-            }
-            OutlineErrorKind::BadCount => {
-                f.write_str("an outline must have one hash for each piece of the blob")
-            }
-        }
     }
 }

@@ -15,14 +15,14 @@ use crate::EncodeError;
 ///
 /// [`EncodeError`]: over the limit, or a type that postcard cannot encode.
 pub fn encode<T: Serialize + ?Sized>(value: &T, bytes_max: usize) -> Result<Vec<u8>, EncodeError> {
-    postcard::serialize_with_flavor(
-        value,
-        Capped {
-            bytes: Vec::with_capacity(BYTES_AT_FIRST.min(bytes_max)),
-            bytes_max,
-        },
-    )
-    .map_err(|source| EncodeError::new(source, bytes_max))
+    let mut bytes = Vec::with_capacity(BYTES_AT_FIRST.min(bytes_max));
+    encode_to(value, bytes_max, appending_to(&mut bytes))?;
+    Ok(bytes)
+}
+
+/// A closure inside `encode` would have another type for each `T`, and so compile shared serializers again.
+fn appending_to(bytes: &mut Vec<u8>) -> impl FnMut(&[u8]) {
+    |piece| bytes.extend_from_slice(piece)
 }
 
 /// Returns how many bytes [`encode`] would return.
@@ -61,35 +61,6 @@ pub fn encode_to<T: Serialize + ?Sized>(
 
 /// The initial capacity of the output buffer. Most values are longer, so this avoids several small reallocations.
 const BYTES_AT_FIRST: usize = 64;
-
-struct Capped {
-    bytes: Vec<u8>,
-    bytes_max: usize,
-}
-
-impl Flavor for Capped {
-    type Output = Vec<u8>;
-    type PushError = BufferFull;
-    type FinalizeError = Infallible;
-
-    #[inline]
-    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
-        self.try_extend(&[byte])
-    }
-
-    #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), BufferFull> {
-        if self.bytes_max - self.bytes.len() < bytes.len() {
-            return Err(BufferFull);
-        }
-        self.bytes.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn finalize(self) -> Result<Vec<u8>, Infallible> {
-        Ok(self.bytes)
-    }
-}
 
 struct Counted<S> {
     room: usize,

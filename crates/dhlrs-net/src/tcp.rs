@@ -91,18 +91,6 @@ fn in_turns(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<SocketAddr> 
 }
 
 impl Unreached {
-    /// The address that the error is of; `None` if there was none to try.
-    #[must_use]
-    pub fn address(&self) -> Option<SocketAddr> {
-        self.address
-    }
-
-    /// The error from the operating system.
-    #[must_use]
-    pub fn error(&self) -> &io::Error {
-        &self.error
-    }
-
     fn note(&mut self, address: SocketAddr, error: io::Error) {
         // There is a machine, and it has answered.
         if self.error.kind() != io::ErrorKind::ConnectionRefused {
@@ -179,8 +167,8 @@ mod tests {
         assert_eq!((reached.unwrap().as_str(), ms), ("192.0.2.5", 5));
         let (reached, _) = reaches(&["[2001:db8::9]", "192.0.2.8", "[2001:db8:1::9]"]).await;
         let failure = reached.unwrap_err();
-        assert_eq!(failure.address(), Some("192.0.2.8:1".parse().unwrap()));
-        assert_eq!(failure.error().kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(failure.address, Some("192.0.2.8:1".parse().unwrap()));
+        assert_eq!(failure.error.kind(), io::ErrorKind::ConnectionRefused);
     }
 
     #[tokio::test(start_paused = true)]

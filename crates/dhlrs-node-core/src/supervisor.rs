@@ -94,12 +94,8 @@ impl Supervisor {
     }
 
     fn panicked(&self, part: &str, panic: &(dyn Any + Send)) {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or(panic.downcast_ref::<&str>().copied());
-        self.fail(
-            part,
-            &format!("has panicked: {:?}", text.unwrap_or_default()),
-        );
+        let text = dhlrs_trigger::panic_message(panic).unwrap_or_default();
+        self.fail(part, &format!("has panicked: {text:?}"));
     }
 
     fn fail(&self, part: &str, how: &str) {

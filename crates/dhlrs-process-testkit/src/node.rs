@@ -32,12 +32,7 @@ impl TestNode {
         Self::launch(command, None, ChildProcess::spawn)
     }
 
-    /// Like [`spawn`](Self::spawn), but appends the log to a file.
-    pub fn spawn_logged(command: &mut Command, log_file: &Path) -> io::Result<Self> {
-        Self::launch(command, Some(log_file), ChildProcess::spawn)
-    }
-
-    /// Like [`spawn_logged`](Self::spawn_logged), in a new process group that receives all signals.
+    /// Like [`spawn`](Self::spawn), in a new process group that receives all signals. Appends the log to a file.
     #[cfg(unix)]
     pub fn spawn_group(command: &mut Command, log_file: &Path) -> io::Result<Self> {
         Self::launch(command, Some(log_file), ChildProcess::spawn_group)

@@ -10,6 +10,8 @@ mod names;
 mod per;
 mod writes;
 
+pub(crate) use moments::has_now;
+
 use std::{collections::BTreeMap, fmt};
 
 pub(crate) use cycles::strong_parts;

@@ -16,28 +16,6 @@ pub enum StrongFault {
     MemberIdReused,
 }
 
-#[cfg(feature = "_planted-faults")]
-thread_local! {
-    static PLANTED: std::cell::Cell<Option<StrongFault>> = const { std::cell::Cell::new(None) };
-}
-
-impl StrongFault {
-    /// Injects the fault in all code that runs on this thread.
-    #[cfg(feature = "_planted-faults")]
-    pub fn plant(self) {
-        PLANTED.set(Some(self));
-    }
-
-    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
-    #[must_use]
-    pub fn is_planted(self) -> bool {
-        #[cfg(feature = "_planted-faults")]
-        return PLANTED.get() == Some(self);
-        #[cfg(not(feature = "_planted-faults"))]
-        false
-    }
-}
-
 /// A bug that write validation could have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFault {
@@ -45,28 +23,6 @@ pub enum WriteFault {
     SizeUnchecked,
     /// A replica clears each bag that a branch replaces.
     BagCleared,
-}
-
-#[cfg(feature = "_planted-faults")]
-thread_local! {
-    static PLANTED_IN_WRITES: std::cell::Cell<Option<WriteFault>> = const { std::cell::Cell::new(None) };
-}
-
-impl WriteFault {
-    /// Injects the fault in all code that runs on this thread.
-    #[cfg(feature = "_planted-faults")]
-    pub fn plant(self) {
-        PLANTED_IN_WRITES.set(Some(self));
-    }
-
-    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
-    #[must_use]
-    pub fn is_planted(self) -> bool {
-        #[cfg(feature = "_planted-faults")]
-        return PLANTED_IN_WRITES.get() == Some(self);
-        #[cfg(not(feature = "_planted-faults"))]
-        false
-    }
 }
 
 /// A mistake that an implementation of mirrors, or of rules over them, could make.
@@ -92,28 +48,6 @@ pub enum MirrorFault {
     RulesOutOfStep,
 }
 
-#[cfg(feature = "_planted-faults")]
-thread_local! {
-    static PLANTED_IN_MIRRORS: std::cell::Cell<Option<MirrorFault>> = const { std::cell::Cell::new(None) };
-}
-
-impl MirrorFault {
-    /// Injects the fault in all code that runs on this thread.
-    #[cfg(feature = "_planted-faults")]
-    pub fn plant(self) {
-        PLANTED_IN_MIRRORS.set(Some(self));
-    }
-
-    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
-    #[must_use]
-    pub fn is_planted(self) -> bool {
-        #[cfg(feature = "_planted-faults")]
-        return PLANTED_IN_MIRRORS.get() == Some(self);
-        #[cfg(not(feature = "_planted-faults"))]
-        false
-    }
-}
-
 /// A mistake that a replica could make when it continues from the checkpoint of a compaction point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinFault {
@@ -121,24 +55,33 @@ pub enum JoinFault {
     HeardIsListed,
 }
 
-#[cfg(feature = "_planted-faults")]
-thread_local! {
-    static PLANTED_IN_JOINS: std::cell::Cell<Option<JoinFault>> = const { std::cell::Cell::new(None) };
+/// Gives each enum of faults its own slot on each thread, and the calls that use the slot.
+macro_rules! plantable {
+    ($($faults:ty),*) => {$(
+        const _: () = {
+            #[cfg(feature = "_planted-faults")]
+            thread_local! {
+                static PLANTED: std::cell::Cell<Option<$faults>> = const { std::cell::Cell::new(None) };
+            }
+
+            impl $faults {
+                /// Injects the fault in all code that runs on this thread.
+                #[cfg(feature = "_planted-faults")]
+                pub fn plant(self) {
+                    PLANTED.set(Some(self));
+                }
+
+                /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
+                #[must_use]
+                pub fn is_planted(self) -> bool {
+                    #[cfg(feature = "_planted-faults")]
+                    return PLANTED.get() == Some(self);
+                    #[cfg(not(feature = "_planted-faults"))]
+                    false
+                }
+            }
+        };
+    )*};
 }
 
-impl JoinFault {
-    /// Injects the fault in all code that runs on this thread.
-    #[cfg(feature = "_planted-faults")]
-    pub fn plant(self) {
-        PLANTED_IN_JOINS.set(Some(self));
-    }
-
-    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
-    #[must_use]
-    pub fn is_planted(self) -> bool {
-        #[cfg(feature = "_planted-faults")]
-        return PLANTED_IN_JOINS.get() == Some(self);
-        #[cfg(not(feature = "_planted-faults"))]
-        false
-    }
-}
+plantable!(StrongFault, WriteFault, MirrorFault, JoinFault);

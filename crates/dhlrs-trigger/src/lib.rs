@@ -63,6 +63,8 @@ pub use reach::{Selector, touches, touches_below};
 pub use reactions::{Destination, EMISSIONS_MAX, Emission, Flow, Reactions};
 pub use target::{Place, Subscription, Target};
 pub use trie::PatternTrie;
+#[doc(hidden)]
+pub use triggers::panic_message;
 pub use triggers::{Dispatched, Failure, FailureKind, SUBSCRIPTIONS_MAX, Triggers};
 #[doc(hidden)]
 pub use window::saved::{SavedWindow, WindowImage};

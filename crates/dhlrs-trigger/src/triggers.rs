@@ -368,8 +368,8 @@ impl Triggers {
         self.ids = then.ids;
         let (flow, failure) = match flow {
             Err(payload) => {
-                let message = panic_message(&*payload);
-                (Flow::Continue, Some(FailureKind::Panicked(message)))
+                let message = panic_message(&*payload).unwrap_or("a panic without a message");
+                (Flow::Continue, Some(FailureKind::Panicked(message.into())))
             }
             Ok(flow) => (flow, self.settle(id, then, round)),
         };
@@ -583,10 +583,11 @@ impl Told {
     }
 }
 
-fn panic_message(payload: &(dyn Any + Send)) -> Box<str> {
+/// Returns the message of a panic. `None`: its payload is not a string.
+#[must_use]
+pub fn panic_message(payload: &(dyn Any + Send)) -> Option<&str> {
     let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or("a panic without a message").into()
+    text.or_else(|| payload.downcast_ref::<String>().map(String::as_str))
 }
 
 impl fmt::Display for Failure {

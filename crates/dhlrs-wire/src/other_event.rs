@@ -46,12 +46,6 @@ impl OtherEvent {
         })
     }
 
-    /// The kind of the event, which selects its reducer.
-    #[must_use]
-    pub fn kind(&self) -> &str {
-        &self.kind
-    }
-
     /// The payload of the event.
     #[must_use]
     pub fn payload(&self) -> &[u8] {

@@ -22,6 +22,17 @@ pub enum Selection {
     Pattern(#[serde(with = "text::marked")] Pattern),
 }
 
+impl Selection {
+    /// Returns the common path prefix of all selected bag nodes.
+    #[must_use]
+    pub fn prefix(&self) -> Path<'_> {
+        match self {
+            Self::Path(path) => path.borrowed(),
+            Self::Pattern(pattern) => pattern.literal_prefix(),
+        }
+    }
+}
+
 /// Which values a read returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum View {

@@ -14,14 +14,6 @@ use crate::text;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kinds(pub BTreeSet<ChangeKind>);
 
-impl Kinds {
-    /// Whether changes of this kind were asked for.
-    #[must_use]
-    pub fn contain(&self, kind: ChangeKind) -> bool {
-        self.0.is_empty() || self.0.contains(&kind)
-    }
-}
-
 /// Asks for a stream of changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Watch {

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use super::{Run, projects, run::in_background, tally::Tally};
-use crate::{XtaskError, report, tidy::lines_of_library};
+use crate::XtaskError;
 
 const PROGRAM: &str = include_str!("../../templates/optional_kinds.rs");
 /// The build without features comes last, because it uses the stores of the others.
@@ -28,8 +28,6 @@ pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let (mut tally, mut programs) = (Tally::default(), Vec::new());
     for feature in FEATURES {
         let name = if feature.is_empty() { "owned" } else { feature };
-        let lines = lines_of_library(workspace, feature)?;
-        report(&format!("      {name} compiles {lines} lines of dhlrs"));
         let mut lint = workspace.cargo();
         lint.args(["clippy", "--locked", "--package", "dhlrs", "--lib"])
             .args(["--no-default-features", "--features", feature])

@@ -26,12 +26,6 @@ pub(super) fn wanted(workspace: &Workspace) -> Result<(PathBuf, String), XtaskEr
     Ok((FILE.into(), page))
 }
 
-/// The exact number of our code lines that the library compiles with one feature. Empty: with none.
-pub(crate) fn lines_of_library(workspace: &Workspace, feature: &str) -> Result<usize, XtaskError> {
-    let (.., lines) = counts(workspace, "`dhlrs`", &format!("`{feature}`"))?;
-    Ok(lines)
-}
-
 /// The numbers of our packages and of other packages that the cells of a row bring, and the number of our code lines.
 fn counts(
     workspace: &Workspace,

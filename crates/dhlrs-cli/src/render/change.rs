@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{AttributeChange, ChangeKind, Shown};
-use dhlrs_path::{Path, Step};
+use dhlrs_json::document::last_label;
 use dhlrs_wire::{Attribution, LoggedChange, WatchedChange, WatchedChanges};
 
 use super::replica::attribution_suffix;
@@ -164,14 +164,6 @@ fn fields((old, new): Sides) -> String {
     let old = old.map(|old| format!("\"old\":{old}"));
     let new = new.map(|new| format!("\"new\":{new}"));
     old.into_iter().chain(new).collect::<Vec<_>>().join(",")
-}
-
-fn last_label(path: &Path<'_>) -> String {
-    path.last().map_or_else(String::new, |step| match step {
-        Step::Label(label) => label.into_owned(),
-        // Other steps include `label~HEX`, which identifies a bag node whose label conflicts with a sibling's.
-        other => other.to_string(),
-    })
 }
 
 fn or_null(value: Option<impl Display>) -> String {

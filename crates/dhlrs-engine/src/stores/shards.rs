@@ -137,15 +137,8 @@ impl Reach {
         Some(Self { selection, depth })
     }
 
-    fn prefix(&self) -> Path<'_> {
-        match &self.selection {
-            Selection::Path(path) => path.borrowed(),
-            Selection::Pattern(pattern) => pattern.literal_prefix(),
-        }
-    }
-
     fn may_have_maps(&self) -> bool {
-        let prefix = self.prefix();
+        let prefix = self.selection.prefix();
         let first = prefix.steps().next();
         first.is_none_or(|step| step.label().is_none_or(|label| label == MAPS))
     }
@@ -166,7 +159,7 @@ impl Reach {
     fn refusal(&self, table: &Table, shards: &[StoreName]) -> Option<Refusal> {
         let (first, further) = shards.split_first()?;
         let maps_of = |shard| table.get(shard)?.published().root().child(MAPS);
-        let prefix = self.prefix();
+        let prefix = self.selection.prefix();
         let steps = Vec::from_iter(prefix.steps().take(3));
         let label = |at: usize| steps.get(at)?.label();
         let is_shown = |map: &BagNode<'_>| !map.is_empty() && self.shows(*map);

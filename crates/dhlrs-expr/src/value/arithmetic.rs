@@ -162,7 +162,7 @@ pub(crate) fn trimmed(number: Decimal) -> Decimal {
     Decimal::new(mantissa, scale).unwrap_or(number)
 }
 
-fn to_f64(value: &Value) -> Option<f64> {
+pub(super) fn to_f64(value: &Value) -> Option<f64> {
     match value {
         Value::Int(number) => Some(*number as f64),
         Value::Float(number) => Some(*number),

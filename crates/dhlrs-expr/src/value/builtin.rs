@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Value;
 
-use super::{arithmetic::decimal_to_f64, calendar::CalendarPart, convert, folding::fold};
+use super::{arithmetic::to_f64, calendar::CalendarPart, convert, folding::fold};
 use crate::FieldKind;
 
 /// A built-in function, available to every rule set. All built-in functions are pure.
@@ -160,11 +160,11 @@ impl Builtin {
             Self::Floor => whole(value(0), f64::floor, |part, _| -i128::from(part < 0))?,
             Self::Ceil => whole(value(0), f64::ceil, |part, _| i128::from(part > 0))?,
             Self::Sqrt => {
-                let root = float(value(0))?.sqrt();
+                let root = to_f64(value(0))?.sqrt();
                 root.is_finite().then_some(Value::Float(root))?
             }
             Self::DistanceM => {
-                let [a, b, c, d] = [0, 1, 2, 3].map(|index| float(value(index)));
+                let [a, b, c, d] = [0, 1, 2, 3].map(|index| to_f64(value(index)));
                 let metres = distance_m([a?, b?], [c?, d?]);
                 metres.is_finite().then_some(Value::Float(metres))?
             }
@@ -184,15 +184,6 @@ impl Builtin {
             Self::Choose => value(2).clone(),
             Self::Type => value(0).type_name().into(),
         })
-    }
-}
-
-fn float(value: &Value) -> Option<f64> {
-    match value {
-        Value::Int(number) => Some(*number as f64),
-        Value::Float(number) => Some(*number),
-        Value::Decimal(number) => Some(decimal_to_f64(*number)),
-        _ => None,
     }
 }
 

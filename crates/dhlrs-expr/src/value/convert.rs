@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::{
     Decimal, List, Text, Timestamp, Value,
-    formats::{JsonToken, JsonTokens, number_from_json},
+    formats::{JsonToken, JsonTokens},
 };
 
 use super::{
@@ -102,29 +102,19 @@ pub(crate) fn json_value(text: &str) -> Option<Value> {
     let mut reader = JsonTokens::new(text.as_bytes());
     let first = reader.next_token().ok()??;
     if first != JsonToken::ListStart {
-        let value = scalar(first)?;
+        let value = first.into_scalar()?;
         return reader.next_token().ok()?.is_none().then_some(value);
     }
     let mut items = Vec::new();
     loop {
         match reader.next_token().ok()?? {
             JsonToken::ListEnd => break,
-            item => items.push(scalar(item)?),
+            item => items.push(item.into_scalar()?),
         }
     }
     let is_all = reader.next_token().ok()?.is_none();
     let list = List::new(items).ok().map(Value::List);
     list.filter(|_| is_all)
-}
-
-pub(super) fn scalar(token: JsonToken) -> Option<Value> {
-    match token {
-        JsonToken::Null => Some(Value::Null),
-        JsonToken::Bool(value) => Some(Value::Bool(value)),
-        JsonToken::Text(text) => Some(Value::Text(text)),
-        JsonToken::Number(number) => number_from_json(&number).ok(),
-        _ => None,
-    }
 }
 
 /// Returns the scalar members of a JSON object, keyed by name. Any other input becomes a single field named `value`.
@@ -151,7 +141,7 @@ fn json_object(text: &str) -> Option<BTreeMap<Text, Value>> {
             JsonToken::Key(key) if depth == 1 => name = Some(key),
             token if depth == 1 => {
                 if let Some(name) = name.take() {
-                    fields.insert(name, scalar(token).unwrap_or_default());
+                    fields.insert(name, token.into_scalar().unwrap_or_default());
                 }
             }
             _ => {}

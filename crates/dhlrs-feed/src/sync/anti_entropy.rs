@@ -15,9 +15,8 @@ use crate::sync::peer::Peer;
 use crate::sync::peers::Peers;
 use crate::sync::unheard_runs::UnheardRuns;
 use crate::{
-    Accepted, AuthorClose, CloseProof, Conflict, EventId, FeedCut, FeedEnd, FeedError,
-    FeedErrorKind, FeedId, FeedInput, FeedLinkId, FeedOutput, FeedSet, Outcome, ReadTicket,
-    Refusal, Run, RunClaim,
+    Accepted, Conflict, EventId, FeedCut, FeedEnd, FeedError, FeedErrorKind, FeedId, FeedInput,
+    FeedLinkId, FeedOutput, FeedSet, Outcome, ReadTicket, Refusal, Run, RunClaim,
 };
 
 /// The maximum number of bytes of recent event batches that stay in memory, so that they can be forwarded without
@@ -157,7 +156,6 @@ impl AntiEntropy {
                     false => self.tell_own(outputs),
                 }
             }
-            FeedInput::Close(close) => self.close_own(close, outputs),
             FeedInput::Read { ticket, run } => self.has_read(now, ticket, run, outputs),
             FeedInput::Lost { feed, seq } => {
                 self.set.forget(&feed, seq);
@@ -317,22 +315,6 @@ impl AntiEntropy {
                 FeedRef::Named(feed) => FeedTag::new(self.set.store(), &feed),
                 FeedRef::Tag(tag) => tag,
             });
-        }
-    }
-
-    /// Ends a local feed. If no event is stored after the closing position, no closing proof is created. Such a proof
-    /// could only invalidate events that this replica has lost but peers still have.
-    fn close_own(&mut self, close: AuthorClose, outputs: &mut Vec<FeedOutput>) {
-        let proof = CloseProof::Author(close);
-        let (feed, at) = (*proof.feed(), proof.close_at());
-        self.unheard
-            .retain(|(other, claim, _)| *other != feed || claim.header.last() <= at);
-        if self.set.head(&feed).seq <= at {
-            return;
-        }
-        match self.set.accept_proof(&proof, &*self.verifier) {
-            Ok(accepted) => self.follow(accepted, None, outputs),
-            Err(error) => outputs.push(FeedOutput::OwnRefused(error)),
         }
     }
 

@@ -2,8 +2,8 @@
 
 use crate::sync::message::MessageError;
 use crate::{
-    Ask, AuthorClose, CloseProof, ControlError, ControlForkProof, FeedClosed, FeedCut, FeedEnd,
-    FeedError, FeedId, FeedLinkId, LinkOptions, NewRun, Run, SignedRecord,
+    Ask, CloseProof, ControlError, ControlForkProof, FeedClosed, FeedCut, FeedEnd, FeedError,
+    FeedId, FeedLinkId, LinkOptions, NewRun, Run, SignedRecord,
 };
 
 /// Identifies a read that `FeedOutput::Read` has requested.
@@ -34,9 +34,6 @@ pub enum FeedInput {
     },
     /// This replica has signed an event batch of its own, and its [`SealRecord`](crate::SealRecord) is durable.
     Own(Run),
-    /// This replica's author ends one of its feeds. Events after the end are no longer sent to peers. Peers get the
-    /// proof of the end only if they may have received some of those events.
-    Close(AuthorClose),
     /// The answer to [`FeedOutput::Read`].
     Read {
         /// The id of the read request.

@@ -184,10 +184,7 @@ impl Target {
 
     /// Returns the common path prefix of all bag nodes that the URL refers to.
     pub(crate) fn prefix(&self) -> Path<'_> {
-        match &self.selection {
-            Selection::Path(path) => path.borrowed(),
-            Selection::Pattern(pattern) => pattern.literal_prefix(),
-        }
+        self.selection.prefix()
     }
 
     /// Returns the path, or an error if the URL contains a pattern.

@@ -123,11 +123,8 @@ async fn run(code: Code, call: Call, name: String, deadline: tokio::time::Instan
 fn panicked(error: JoinError) -> ResolveError {
     let message = match error.try_into_panic() {
         Ok(panic) => {
-            let text = panic
-                .downcast_ref::<&str>()
-                .map(|text| (*text).to_owned())
-                .or_else(|| panic.downcast_ref::<String>().cloned());
-            format!("the resolver panicked: {}", text.unwrap_or_default())
+            let text = dhlrs_trigger::panic_message(&*panic).unwrap_or_default();
+            format!("the resolver panicked: {text}")
         }
         Err(_) => "the resolver was cancelled".to_owned(),
     };

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{DataDir, LogOptions, LogPosition, RecoverFrom, Recovered, Vfs};
 use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
-use openraft::EntryPayload;
 
 use crate::disk::entries::Entries;
 use crate::disk::files::{Files, OpenFiles, decode_record};
@@ -261,14 +260,6 @@ impl MemberReading {
             .as_mut()
             .map(|(_, image)| std::mem::take(image))
             .unwrap_or_default()
-    }
-
-    /// Returns the records of the store that follow its snapshot, up to the first missing entry.
-    pub fn commit_groups(&self) -> impl Iterator<Item = &[u8]> {
-        self.entries().filter_map(|entry| match &entry.payload {
-            EntryPayload::Normal(commit_group) => Some(&commit_group.records[..]),
-            _ => None,
-        })
     }
 
     /// Returns the entries that follow the snapshot, up to the first missing one.

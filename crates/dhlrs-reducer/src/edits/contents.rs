@@ -304,7 +304,9 @@ impl Attempt<'_> {
     }
 }
 
-fn following(id: NodeId) -> NodeId {
+/// Returns `id + 1`, the id that an op uses for the first row of its subtree. `id` is a hash, so an author cannot make
+/// the result collide with another bag node's id.
+pub(crate) fn following(id: NodeId) -> NodeId {
     NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
 }
 

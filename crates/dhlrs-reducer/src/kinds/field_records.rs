@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::formats::{JsonToken, JsonTokens, number_from_json};
+use dhlrs_bag::formats::{JsonToken, JsonTokens};
 use dhlrs_bag::{Bag, Label, List, Text, Value};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
@@ -198,12 +198,12 @@ fn flat_object(json: &[u8]) -> Option<BTreeMap<String, Value>> {
                         loop {
                             match next()?? {
                                 JsonToken::ListEnd => break,
-                                token => items.push(scalar(token)?),
+                                token => items.push(token.into_scalar()?),
                             }
                         }
                         Value::List(List::new(items).ok()?)
                     }
-                    token => scalar(token)?,
+                    token => token.into_scalar()?,
                 };
                 object.insert((*name).to_owned(), value);
             }
@@ -212,14 +212,4 @@ fn flat_object(json: &[u8]) -> Option<BTreeMap<String, Value>> {
     }
     // Nothing may follow the object.
     next()?.is_none().then_some(object)
-}
-
-fn scalar(token: JsonToken) -> Option<Value> {
-    match token {
-        JsonToken::Null => Some(Value::Null),
-        JsonToken::Bool(value) => Some(Value::Bool(value)),
-        JsonToken::Text(text) => Some(Value::Text(text)),
-        JsonToken::Number(number) => number_from_json(&number).ok(),
-        _ => None,
-    }
 }

@@ -14,6 +14,7 @@ use dhlrs_path::DEPTH_MAX;
 use dhlrs_policy::{CONFLICT_ATTRIBUTE, ShareLabel};
 use smallvec::SmallVec;
 
+use crate::edits::contents::following;
 use crate::tree::child_order::At;
 use crate::tree::node::Node;
 use crate::view::displaced_labels::{label_in_bag, shown_label};
@@ -589,10 +590,4 @@ fn hold(
         resolver: None,
         autocreated,
     }
-}
-
-/// Returns `id + 1`, the id that an op uses for the first row of its subtree. `id` is a hash, so an author cannot make
-/// the result collide with another bag node's id.
-fn following(id: NodeId) -> NodeId {
-    NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
 }

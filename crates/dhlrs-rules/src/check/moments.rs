@@ -60,7 +60,7 @@ pub(super) fn check_value(value: &Expression, own: usize) -> Result<(), &'static
     Ok(())
 }
 
-pub(super) fn has_now(expression: &Expression) -> bool {
+pub(crate) fn has_now(expression: &Expression) -> bool {
     expression.any(&|part| *part == Expression::Now)
 }
 

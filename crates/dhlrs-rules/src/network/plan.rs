@@ -10,11 +10,12 @@ use super::{
     KeyParts, Network, Tuple,
     key_parts::key_parts,
     node::{Grouping, JoinKey, NodeId, Op, Pair},
-    split::{Split, has_now, placed},
+    split::{Split, placed},
     times::{latest, time_columns, timed_types},
 };
 use crate::{
     FactField, FactType, FieldKind, HaltReason, Origin, Rules,
+    check::has_now,
     rules::{Call, Condition, Holds, Row, Rule, Select, Test, Then},
 };
 

@@ -3,6 +3,7 @@
 use dhlrs_expr::{Comparison, Expression, Field};
 
 use super::node::JoinKey;
+use crate::check::has_now;
 use crate::rules::{Action, Actions, Call, Row};
 
 /// The tests of a condition, grouped by the inputs that they need.
@@ -64,10 +65,6 @@ impl Split {
         }
         split
     }
-}
-
-pub(super) fn has_now(test: &Expression) -> bool {
-    test.any(&|part| *part == Expression::Now)
 }
 
 /// Fills in the table of every field reference. If `own` is set, the expression reads only the fact at that position,

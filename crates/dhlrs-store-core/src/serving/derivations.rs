@@ -3,13 +3,12 @@
 //! Values are computed in topological order, each at most once for a batch of changes, and their changes join that batch. So
 //! no reader sees a new value beside an outdated one.
 
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use dhlrs_bag::{Bag, Change, ChangeKind, Changes, Content, EditErrorKind, Meta, NodeId, Value};
 use dhlrs_path::{Path, Pattern};
-use dhlrs_trigger::{Interests, Kinds};
+use dhlrs_trigger::{Interests, Kinds, panic_message};
 
 use crate::config::derived::{
     DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived,
@@ -305,7 +304,8 @@ impl Derivation {
     fn put(&mut self, bag: &mut Bag, complaints: &mut Vec<String>) -> Vec<Change> {
         let computed = catch_unwind(AssertUnwindSafe(|| self.derived.compute(bag)));
         let computed = computed.unwrap_or_else(|payload| {
-            let message = format!("it panicked: {}", panic_message(&*payload));
+            let text = panic_message(&*payload).unwrap_or("without a message");
+            let message = format!("it panicked: {text}");
             Err(DeriveError::new(DeriveErrorKind::Panicked, message))
         });
         let path = self.derived.path();
@@ -354,10 +354,4 @@ fn overlays(list: Vec<Change>) -> Changes {
         list,
         transaction: false,
     }
-}
-
-fn panic_message(payload: &(dyn Any + Send)) -> &str {
-    let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or("without a message")
 }

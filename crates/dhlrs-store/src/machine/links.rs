@@ -2,7 +2,6 @@
 
 use dhlrs_clock::Time;
 use dhlrs_feed::FeedLinkId;
-use dhlrs_store_core::config::Authority;
 use dhlrs_store_core::kinds::neighbours::{Met, note_neighbour};
 use dhlrs_store_core::port::{Gossip, Output, Outputs};
 
@@ -11,12 +10,12 @@ use crate::machine::writing::Writer;
 use crate::serving::Serving;
 
 pub(crate) fn take_gossip(writer: &mut Writer<'_>, now: Time, gossip: Gossip, out: &mut Outputs) {
-    let config = &writer.state.config;
-    let is_replica = writer.kind.name() == KindName::Replicated
-        || config.authority == Some(Authority::Replicated);
+    let is_replica = writer
+        .kind
+        .is_or_becomes(writer.state, writer.setup, KindName::Replicated);
     note_neighbour(
         &mut writer.serving.neighbours,
-        config,
+        &writer.state.config,
         &gossip,
         is_replica,
         out,

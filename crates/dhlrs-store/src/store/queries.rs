@@ -22,7 +22,7 @@ use dhlrs_wire::{
     BacklogReport, IndexReport, Problem, Refusal, Revision, SourceReport, StoreStatus,
 };
 
-use crate::kinds::Kind;
+use crate::kinds::{Kind, KindName};
 use crate::machine::capacity::{footprint, memory_remark};
 use crate::machine::checks::require_kind_with_checks;
 use crate::machine::named_blobs::named_blobs;
@@ -161,7 +161,8 @@ impl Store {
     /// Whether the store is a mirror, or is to become one.
     #[must_use]
     pub fn is_mirror(&self) -> bool {
-        self.kind.mirror().is_some() || self.setup.mirroring.is_some()
+        self.kind
+            .is_or_becomes(&self.state, &self.setup, KindName::Mirror)
     }
 
     /// Returns the revisions of this store that are old history from a catch-up.
@@ -179,7 +180,8 @@ impl Store {
     /// Whether the store is a replica, or is to become one.
     #[must_use]
     pub fn is_replica(&self) -> bool {
-        self.kind.is_replica() || self.state.config.authority == Some(Authority::Replicated)
+        self.kind
+            .is_or_becomes(&self.state, &self.setup, KindName::Replicated)
     }
 
     /// Whether rules produce the tree.

@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use super::super::{FormatError, FormatErrorKind as Kind};
-use crate::Text;
+use crate::{Text, Value};
 
 /// The maximum nesting depth of objects and lists. The typed form needs three JSON levels for each of a tree's 64
 /// levels.
@@ -39,6 +39,21 @@ pub enum JsonToken {
     Bool(bool),
     /// `null`.
     Null,
+}
+
+impl JsonToken {
+    /// Returns the value of a scalar. `None`: the token is no scalar, or its number fits no type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_scalar(self) -> Option<Value> {
+        match self {
+            Self::Null => Some(Value::Null),
+            Self::Bool(value) => Some(Value::Bool(value)),
+            Self::Text(text) => Some(Value::Text(text)),
+            Self::Number(number) => super::value::number_from_json(&number).ok(),
+            _ => None,
+        }
+    }
 }
 
 /// A token without its text. [`JsonTokens::word`] returns the text until the next token is read.

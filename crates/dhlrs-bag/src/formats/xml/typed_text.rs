@@ -3,9 +3,7 @@
 use super::characters::is_xml_text;
 use crate::{
     Value,
-    formats::{
-        JsonToken, JsonTokens, number_from_json, read_json_value, type_code::decoded, value_to_json,
-    },
+    formats::{JsonTokens, read_json_value, type_code::decoded, value_to_json},
 };
 
 /// Returns a value's type code and string form; `None` for a Text, which is written unchanged.
@@ -26,7 +24,7 @@ pub(super) fn coded(value: &Value) -> Option<(&'static str, String)> {
 }
 
 // Escapes the two noncharacters that JSON allows but XML forbids.
-fn escaped(json: String) -> String {
+pub(super) fn escaped(json: String) -> String {
     match is_xml_text(&json) {
         true => json,
         false => json
@@ -73,13 +71,7 @@ fn spelled_in_json(text: &str) -> Option<Value> {
             let None = tokens.next_token().ok()? else {
                 return None;
             };
-            match token {
-                JsonToken::Bool(value) => Some(Value::Bool(value)),
-                JsonToken::Null => Some(Value::Null),
-                JsonToken::Text(text) => Some(Value::Text(text)),
-                JsonToken::Number(number) => number_from_json(&number).ok(),
-                _ => None,
-            }
+            token.into_scalar()
         }
         _ => None,
     }

@@ -11,7 +11,7 @@ use super::{
     characters::{is_name, is_xml_name, is_xml_text, push_escaped, replaced, tag_of},
     names::OTHER_NAME,
     scope::{Run, Scope, is_attribute, is_element},
-    typed_text::{attribute, coded},
+    typed_text::{attribute, coded, escaped},
 };
 use crate::{
     Attributes, Row, Value,
@@ -238,7 +238,7 @@ impl<W: Write> XmlWriter<W> {
         let is_typed = self.form == XmlForm::Typed;
         if let Some(resolver) = row.resolver {
             if is_typed {
-                self.attribute("_resolver", &in_xml(resolver_to_json(resolver)));
+                self.attribute("_resolver", &escaped(resolver_to_json(resolver)));
             } else {
                 self.losses.add(LossKind::Resolver, 1, &path);
             }
@@ -336,7 +336,7 @@ impl<W: Write> XmlWriter<W> {
         }
         match self.form {
             XmlForm::Typed if !others.is_empty() => {
-                self.attribute("_attr", &in_xml(attributes_to_json(&others)));
+                self.attribute("_attr", &escaped(attributes_to_json(&others)));
             }
             _ => (self.losses).add(LossKind::Attribute, others.len() as u64, path),
         }
@@ -370,15 +370,5 @@ impl<W: Write> XmlWriter<W> {
         self.out.write_all(self.text.as_bytes())?;
         self.text.clear();
         Ok(())
-    }
-}
-
-// Handles the two noncharacters that JSON allows but XML forbids.
-fn in_xml(json: String) -> String {
-    match is_xml_text(&json) {
-        true => json,
-        false => json
-            .replace('\u{fffe}', "\\ufffe")
-            .replace('\u{ffff}', "\\uffff"),
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::BlobId;
+use dhlrs_document::blob_of;
 use dhlrs_json::FoundConflict;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
 use dhlrs_wire::{RefusalKind, View};
@@ -85,13 +85,4 @@ pub(crate) async fn concurrent_files(
     Ok(files
         .filter_map(|(path, file)| Some((path, blob_of(&file)?)))
         .collect())
-}
-
-pub(crate) fn blob_of(attributes: &Attributes) -> Option<BlobId> {
-    let hash = attributes.get("blob")?.as_text()?.parse().ok()?;
-    let Value::Int(size) = attributes.get("size")? else {
-        return None;
-    };
-    let size_bytes = u64::try_from(*size).ok()?;
-    Some(BlobId { hash, size_bytes })
 }

@@ -152,10 +152,7 @@ impl IntoFuture for WatchBuilder {
 
 /// Selects the bag in which the last number of a selection applies, with its descendants.
 fn before_last_number(selection: &Selection) -> Option<Selection> {
-    let path = match selection {
-        Selection::Path(path) => path.borrowed(),
-        Selection::Pattern(pattern) => pattern.literal_prefix(),
-    };
+    let path = selection.prefix();
     let numbers = path
         .step_texts()
         .enumerate()

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_blob::BlobId;
+use dhlrs_document::blob_of;
 use dhlrs_path::Path;
 use dhlrs_wire::{Note, NoteKind, RefusalCause, RefusalKind};
 use futures_util::future::join_all;
 
 use super::outcome::{SyncError, SyncErrorKind, counted};
 use crate::api::attachments::copy::copy_blob;
-use crate::api::attachments::missing::{blob_of, concurrent_files};
+use crate::api::attachments::missing::concurrent_files;
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
