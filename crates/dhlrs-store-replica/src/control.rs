@@ -62,7 +62,7 @@ impl ControlFollower {
             let Some(record) = ledger.due_record(exchange.recorder.now) else {
                 break;
             };
-            if !exchange.write_record(record) {
+            if exchange.write_record(record).is_err() {
                 break;
             }
         }
@@ -73,7 +73,7 @@ impl ControlFollower {
     }
 
     fn write_and_follow(&mut self, exchange: &mut Exchange<'_, '_>, record: ControlRecord) {
-        if exchange.write_record(record) {
+        if exchange.write_record(record).is_ok() {
             self.follow(exchange);
         }
     }

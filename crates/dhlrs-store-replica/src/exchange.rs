@@ -203,21 +203,27 @@ impl<'a, 'c> Exchange<'a, 'c> {
         self.inbound.closures.apply_due(recorder);
     }
 
-    /// Writes a control record with the root key. Returns whether this worked.
-    pub(crate) fn write_record(&mut self, record: ControlRecord) -> bool {
+    /// Writes a control record with the root key. A failure is also reported as a warning.
+    pub(crate) fn write_record(&mut self, record: ControlRecord) -> Result<(), Refusal> {
         let now = self.recorder.now;
-        let Some(keeper) = self.recorder.replica.replication.keeper.clone() else {
-            return false;
-        };
+        let keeper = self.recorder.replica.replication.keeper.clone();
+        let keeper = keeper.ok_or_else(Refusal::no_root)?;
         let written = self.drive(|anti_entropy, outputs| {
             let signed = anti_entropy.write_record(now, record, &*keeper.signer, outputs);
             signed.map(drop)
         });
-        if let Err(error) = &written {
-            let warning = format!("cannot write a control record: {error}");
-            self.out.push(Output::Warning(warning));
-        }
-        written.is_ok()
+        written.map_err(|error| {
+            let (kind, remedy) = match error.kind() {
+                ControlErrorKind::Full => (
+                    RefusalKind::StoreFull,
+                    ": export the store, and import it into a new one",
+                ),
+                _ => (RefusalKind::Unavailable, ""),
+            };
+            let message = format!("cannot write a control record: {error}{remedy}");
+            self.out.push(Output::Warning(message.clone()));
+            Refusal::new(kind, message)
+        })
     }
 
     pub(crate) fn adopt(&mut self, number: u64, id: EventId) -> Result<(), Refusal> {

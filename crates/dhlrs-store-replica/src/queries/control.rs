@@ -167,13 +167,7 @@ fn append_record(exchange: &mut Exchange<'_, '_>, record: ControlRecord) -> Resu
         let refusal = Refusal::new(RefusalKind::Unavailable, message);
         return Err(refusal.with_cause(RefusalCause::AwaitsAdoption));
     }
-    match exchange.write_record(record) {
-        true => Ok(()),
-        false => Err(Refusal::new(
-            RefusalKind::Unavailable,
-            "the control record could not be written: the node's log has the reason",
-        )),
-    }
+    exchange.write_record(record)
 }
 
 fn required_log(feeds: &Feeds) -> Result<&ControlLog, Refusal> {
