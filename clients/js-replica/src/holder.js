@@ -4,7 +4,7 @@ import { backOff } from "./client/backoff.js";
 import { DhlrsError } from "./client/errors.js";
 import { deletionOf, deletionOfOld, OldCopies, viewOf, withFields } from "./copies.js";
 import { withCutOff } from "./cut-off.js";
-import { join, joined, keysToJoin, membershipAfter, NEXT_SEED } from "./joining.js";
+import { join, joined, keysToJoin, leave, membershipAfter, NEXT_SEED } from "./joining.js";
 import { hasParted, Loan, namesAfter, storeOf, storesToAsk } from "./loan.js";
 import { Look } from "./look.js";
 import { openDatabase } from "./platform.js";
@@ -20,8 +20,6 @@ const LINK_BACKOFF = { firstMs: 250, msMax: 15_000 };
 const RESTART_MS = 10_000;
 /** The pause before the server is asked again for the stores and their grants. */
 const WELCOME_MS = 60_000;
-/** The time for which `destroy` waits until the server has ended the feeds of the key. */
-const LEAVE_MS_MAX = 3_000;
 /** The time from a change to the look for forks and new files, and from a failed download to its retry. */
 const LOOK_MS = 1_000;
 const FILES_RETRY_MS = 15_000;
@@ -229,13 +227,10 @@ export class Holder {
   async #destroy(force) {
     if (this.#needsStart) await this.#start();
     if (!force) await this.#refuseUnsent(this.#membership?.stores ?? [], "wait for `sync()`, or give them up with `destroy({ force: true })`");
-    // Otherwise the server compacts nothing until it evicts the key.
-    if (this.#isConnected) {
-      const late = new Promise((resolve) => setTimeout(resolve, LEAVE_MS_MAX));
-      await Promise.race([this.#runner?.call({ op: "leave" }).catch(() => {}), late]);
-    }
+    const linked = this.#isConnected && this.#membership;
     this.#stop();
     await this.#database.destroy();
+    if (linked) await leave(this.#database, linked);
     this.#problems.clear();
     this.#membership = undefined;
     this.#onChange();

@@ -27,6 +27,8 @@ import { Runner } from "./runner.js";
 const SEED = "/seed";
 /** The key of the secret key that replaces the present one. A membership with a new key deletes it. */
 export const NEXT_SEED = "/next-seed";
+/** The time for which `leave` waits until the server has ended the feeds of the key. */
+const LEAVE_MS_MAX = 3_000;
 
 /** @type {(database: Storage, earlier: Membership | undefined, invitation: string, url: string) => Promise<Membership>} */
 export async function join(database, earlier, invitation, url) {
@@ -48,6 +50,16 @@ export async function join(database, earlier, invitation, url) {
   }
   const redeemed = earlier && [...(earlier.redeemed ?? []), earlier.invitation];
   return { ...joined(earlier, { seed, oldSeed }, welcome), base, url, invitation, redeemed };
+}
+
+/** @type {(database: Storage, membership: Membership) => Promise<void>} Ends the feeds of the key, for which compaction would wait. */
+export async function leave(database, membership) {
+  // An engine with stores would ask for new feeds.
+  const runner = new Runner({ ...membership, stores: [] }, database, () => {});
+  const late = setTimeout(() => runner.close(), LEAVE_MS_MAX);
+  await Promise.race([runner.call({ op: "leave" }), runner.link(membership.url)]).catch(() => {});
+  clearTimeout(late);
+  runner.close();
 }
 
 /** @type {(database: Storage, earlier: Membership | undefined) => Promise<Keys>} */

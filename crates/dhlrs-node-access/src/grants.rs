@@ -38,7 +38,6 @@ struct Replica {
     /// The key's present grant, as the replica returns it.
     grant: Option<Capability>,
     is_revoked: bool,
-    is_browser: bool,
     /// The newest control record. Set when a fork is the only thing that prevents this node from continuing the control
     /// log.
     stopped_at: Option<(u64, EventId)>,
@@ -60,7 +59,6 @@ impl Replica {
             writable,
             grant: store.replica().grant_of(&key),
             is_revoked: store.replica().is_revoked(&key),
-            is_browser: store.replica().is_browser(&key),
             stopped_at: store
                 .replica()
                 .control_log()
@@ -179,17 +177,15 @@ impl<'a> Grants<'a> {
         Ok(welcome)
     }
 
-    /// Lets the stores with this node's root key evict a key after a long absence.
-    pub(crate) async fn note_browser(&self, author: PublicKey) -> Result<(), Error> {
-        for replica in self.replicas(author, &[]).await? {
-            if replica.was_granted && !replica.is_browser {
-                // Only the root-key node accepts this.
-                let _ = self
-                    .node
-                    .local(&replica.name)
-                    .decide(ControlRequest::Browser { author })
-                    .await;
-            }
+    /// Sends a request about a key to each store that has granted it. Only the root-key node accepts the request.
+    pub(crate) async fn decide(
+        &self,
+        key: PublicKey,
+        request: ControlRequest,
+    ) -> Result<(), Error> {
+        let replicas = self.replicas(key, &[]).await?;
+        for replica in replicas.iter().filter(|replica| replica.was_granted) {
+            let _ = self.node.local(&replica.name).decide(request.clone()).await;
         }
         Ok(())
     }

@@ -221,13 +221,19 @@ impl AccessAdmin {
                 let permits = lines.iter().map(|line| &line.permit);
                 #[cfg(feature = "replicated")]
                 Grants::among(&self.node, permits)
-                    .note_browser(caller)
+                    .decide(
+                        caller,
+                        dhlrs_wire::ControlRequest::Browser { author: caller },
+                    )
                     .await?;
                 welcome
             }
             AdminRequest::Leave => {
+                // The secret is deleted, so the key needs no empty grant, which would take another feed.
                 #[cfg(feature = "replicated")]
-                self.grants().retire(caller).await?;
+                self.grants()
+                    .decide(caller, dhlrs_wire::ControlRequest::Evict { author: caller })
+                    .await?;
                 AdminReply::Edited(AccessChange::default())
             }
             AdminRequest::Rights => AdminReply::Rights(self.rights()?.text().rights()),

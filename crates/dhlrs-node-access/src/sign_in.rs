@@ -13,7 +13,7 @@ use dhlrs_wire::access::{
     KeyLine, KeyProof, Permit, PermitScope, Principal, Right, StoreSelector, Welcome,
     name_of_claim, writable_paths,
 };
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{ControlRequest, Refusal, RefusalKind};
 
 use crate::grants::Grants;
 
@@ -84,7 +84,8 @@ pub async fn sign_in(node: &NodeHandle, request: SignIn<'_>) -> Result<SignedIn,
         grants.retire(old_key).await?;
     }
     let mut welcome = grants.welcome(key, &lines).await?;
-    grants.note_browser(key).await?;
+    let browser = ControlRequest::Browser { author: key };
+    grants.decide(key, browser).await?;
     welcome.name = Some(name.clone());
     let loan = Input::Lend {
         peer: Peer { key, name },
