@@ -264,6 +264,41 @@ for (const withKey of [true, false]) {
   });
 }
 
+for (const withKey of [true, false]) {
+  test(`a replica brings back the records that a server has lost ${withKey ? "with" : "without"} its key`, async (t) => {
+    const office = await startOffice(t);
+    const [assigned, phone] = [office.dispatcher.store("tech-ana"), await office.device(tokenOf("ana"))];
+    const own = await phone.open();
+    await office.run("backup", ...(withKey ? ["data"] : ["--via", office.wsUrl]), "copy");
+    await assigned.set("orders", { o1: { site: "Dam", done: false }, o2: { site: "Mill", done: false } });
+    await own.sync();
+    await own.set("orders.o1.done", true);
+    await own.sync();
+    await office.kill();
+    rmSync(join(office.folder, "data"), { recursive: true });
+    cpSync(join(office.folder, "copy"), join(office.folder, "data"), { recursive: true });
+    await office.start();
+
+    const orders = { o1: { site: "Dam", done: true }, o2: { site: "Mill", done: false } };
+    await eventually(async () => assert.deepEqual(await assigned.get("orders"), orders));
+    await own.sync();
+    assert.deepEqual(await own.drafts(), []);
+  });
+}
+
+test("a sign-in and its sign-out take one feed, and leave it closed", async (t) => {
+  const office = await startOffice(t);
+  const phone = await office.device(tokenOf("ana"));
+  for (let visit = 0; visit < 3; visit++) {
+    const own = await phone.open();
+    await own.set("visit", visit);
+    await own.sync();
+    assert.deepEqual(await own.signOut(), { kept: false });
+  }
+  const feeds = (await office.run("control", "show", "//tech-ana")).match(/^feed .*/gm);
+  assert.deepEqual([feeds.length, feeds.filter((line) => line.endsWith("evicted")).length], [4, 3]);
+});
+
 test("a move creates its target, and a live query drops a removed store", async (t) => {
   const office = await startOffice(t);
   await office.dispatcher.store("tech-ana").set("orders.o1", { site: "Dam", note: "" });

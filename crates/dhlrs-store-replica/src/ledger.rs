@@ -60,7 +60,8 @@ impl Ledger<'_> {
             return Some(ControlRecord::Open {
                 author: self.key,
                 capability: Capability::default(),
-                nonce: 0,
+                // This tells replicas that the author is the root-key node. Any other first feed has the nonce 0.
+                nonce: log.number(),
             });
         }
         let is_open = |feed: &FeedId| log.grant(feed).is_some_and(|grant| grant.close.is_none());
@@ -196,8 +197,9 @@ impl Ledger<'_> {
     pub(crate) fn eviction(&self, now: Time, blocking: &[FeedId]) -> Option<ControlRecord> {
         let (_, log, keeper) = self.writable_log()?;
         let most_ms = |feed: &FeedId| {
-            let is_browser = self.facts.browsers.contains(&feed.author);
-            let default_ms = is_browser.then_some(BROWSER_ABSENCE_MS_MAX);
+            // In a store without an admin, nobody else would evict the key that the node had before a restore.
+            let expires = keeper.adopts_by_itself || self.facts.browsers.contains(&feed.author);
+            let default_ms = expires.then_some(BROWSER_ABSENCE_MS_MAX);
             keeper.evict_after_ms.or(default_ms)
         };
         let mark = self.reducer.compaction().awaited_mark().unwrap_or(0);

@@ -22,7 +22,7 @@ pub struct OldReplica(Box<Replica>);
 /// The result of a comparison.
 #[derive(Default)]
 pub(crate) struct Differences {
-    /// Our transactions that are reapplied, oldest first.
+    /// The transactions that are reapplied, oldest first: ours, and those of the root-key node.
     pub(crate) again: Vec<(DraftId, Draft)>,
     /// The transactions that wait for a user's decision.
     pub(crate) drafts: Vec<(DraftId, Draft)>,
@@ -88,7 +88,9 @@ impl OldReplica {
         for ((FeedId { author, .. }, _), writes) in transactions {
             let is_revoked = old.feeds.is_revoked(&author) || new.feeds.is_revoked(&author);
             let is_safe = writes.iter().all(|write| write.is_safe);
-            let (list, why) = match (is_revoked, is_safe && author == old.key()) {
+            let payloads = writes.iter().map(|write| &write.payload);
+            let is_due = author == old.key() || old.feeds.anyone_may_reapply(&author, payloads);
+            let (list, why) = match (is_revoked, is_safe && is_due) {
                 (true, _) => (&mut differences.drafts, DraftCause::Revoked),
                 (false, true) => (&mut differences.again, DraftCause::Restored),
                 (false, false) => (&mut differences.drafts, DraftCause::Restored),

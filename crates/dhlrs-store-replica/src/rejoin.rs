@@ -6,7 +6,6 @@
 use dhlrs_store_core::durable::draft::{Draft, DraftId};
 use dhlrs_store_core::durable::record::Merged;
 use dhlrs_store_core::port::{Output, Outputs};
-use dhlrs_store_core::request::Caller;
 use dhlrs_store_core::state::State;
 
 use crate::drafts::returned::arrived_drafts;
@@ -14,7 +13,7 @@ use crate::membership::Standing;
 use crate::old_replica::{Differences, OldReplica};
 use crate::parts::drafts::DraftSet;
 use crate::parts::feeds::Feeds;
-use crate::reapplication::{PART_BYTES, parts_of, write_drafts};
+use crate::reapplication::{PART_BYTES, parts_of, reapply_part};
 use crate::recorder::Recorder;
 use crate::replica::Replica;
 use crate::replica::merging::Incoming;
@@ -124,19 +123,6 @@ impl Rejoin {
     fn next_old_replica(&self) -> Option<&OldReplica> {
         self.old_replicas.as_ref()?.last()
     }
-}
-
-/// Reapplies the transactions in `part`, and returns how many succeeded. Refused transactions, such as those
-/// outside the new grant, stay in `part`.
-fn reapply_part(recorder: &mut Recorder<'_, '_>, part: &mut Vec<(DraftId, Draft)>) -> usize {
-    let caller = Caller::own(recorder.cx.state.config.node.clone());
-    let count = part.len();
-    let mut is_written = |drafts| write_drafts(recorder, &caller, drafts).is_ok();
-    match is_written(part.clone()) {
-        true => part.clear(),
-        false => part.retain(|one| !is_written(vec![one.clone()])),
-    }
-    count - part.len()
 }
 
 fn keep_returned(recorder: &mut Recorder<'_, '_>, drafts: Vec<(DraftId, Draft)>) {

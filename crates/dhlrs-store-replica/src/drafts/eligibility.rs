@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, NodeId};
-use dhlrs_clock::{Dot, VersionVector};
+use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{Event, FeedId, HomePath, Payload, TreeOp};
 use dhlrs_policy::MovedAdds;
 use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
@@ -66,10 +66,49 @@ impl DraftValidator<'_> {
         }
     }
 
-    /// Returns why a withdrawn event cannot be reapplied, or `None` if it can be.
-    fn obstacle(&mut self, event: &Event) -> Option<String> {
+    /// Returns why a draft cannot be reapplied as a whole, or `None` if it can be.
+    fn first_obstacle(&mut self, draft: &Draft) -> Option<String> {
+        let obstacle = if draft.is_returned() {
+            Some("this write comes from the old replica, and may undo a later write".to_owned())
+        } else if draft.is_uncertain() {
+            Some("this write may already be part of the compacted history".to_owned())
+        } else {
+            let mut events = draft.events.iter();
+            events.find_map(|event| self.obstacle(event, &event.payload))
+        };
+        if obstacle.is_some() {
+            (self.held_back).extend(draft.events.iter().filter_map(added_to));
+        }
+        obstacle
+    }
+
+    /// Returns the parts of a draft that no later write has superseded. Empty: such writes have left it no content.
+    fn remainder(&mut self, draft: &Draft) -> Vec<(Stamp, Payload)> {
+        let mut parts = Vec::new();
+        for event in draft.saying() {
+            match op_of(event) {
+                Some(op) => parts.extend(
+                    op.parts()
+                        .map(|own| (event, Payload::Tree(own.into_owned()))),
+                ),
+                None => parts.push((event, event.payload.clone())),
+            }
+        }
+        let count = parts.len();
+        parts.retain(|(event, part)| self.obstacle(event, part).is_none());
+        // No write supersedes a Create.
+        let creates =
+            |(_, part): &(_, Payload)| matches!(part, Payload::Tree(TreeOp::Create { .. }));
+        if parts.len() < count && parts.iter().all(creates) {
+            return Vec::new();
+        }
+        Vec::from_iter(parts.into_iter().map(|(event, part)| (event.stamp, part)))
+    }
+
+    /// Returns why the payload of a withdrawn event, or a part of it, cannot be reapplied, or `None` if it can be.
+    fn obstacle(&mut self, event: &Event, payload: &Payload) -> Option<String> {
         let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
-        match &event.payload {
+        match payload {
             Payload::Tree(op) if self.held_back.contains(&op.node().id()) => {
                 let path = path_of(self.bag, op.node());
                 Some(format!("{path} includes the adds of an earlier draft"))
@@ -150,7 +189,28 @@ pub(crate) fn find_obstacles(
     bag: &Bag,
     chooses: impl Fn(&DraftId) -> bool,
 ) -> Vec<(DraftId, Option<String>)> {
+    validate(replica, bag, chooses, DraftValidator::first_obstacle)
+}
+
+/// For each chosen draft, returns the parts that no later write has superseded.
+pub(crate) fn find_remainders(
+    replica: &Replica,
+    bag: &Bag,
+    chooses: impl Fn(&DraftId) -> bool,
+) -> Vec<(DraftId, Vec<(Stamp, Payload)>)> {
+    validate(replica, bag, chooses, DraftValidator::remainder)
+}
+
+fn validate<'a, T>(
+    replica: &'a Replica,
+    bag: &'a Bag,
+    chooses: impl Fn(&DraftId) -> bool,
+    examine: impl Fn(&mut DraftValidator<'a>, &Draft) -> T,
+) -> Vec<(DraftId, T)> {
     let drafts = &replica.drafts.pending;
+    if !drafts.keys().any(&chooses) {
+        return Vec::new();
+    }
     let certain = drafts.values().filter(|draft| !draft.is_uncertain());
     let events = certain.flat_map(|draft| &draft.events);
     let parts = events.filter_map(op_of).flat_map(TreeOp::parts);
@@ -169,30 +229,19 @@ pub(crate) fn find_obstacles(
         below: BTreeMap::new(),
         held_back: BTreeSet::new(),
     };
-    let mut obstacles = Vec::new();
+    let mut results = Vec::new();
     for (id, draft) in drafts {
         validator.learn(*id, draft);
         if chooses(id) {
-            let obstacle = if draft.is_returned() {
-                Some("this write comes from the old replica, and may undo a later write".to_owned())
-            } else if draft.is_uncertain() {
-                Some("this write may already be part of the compacted history".to_owned())
-            } else {
-                let mut events = draft.events.iter();
-                events.find_map(|event| validator.obstacle(event))
-            };
-            if obstacle.is_some() {
-                (validator.held_back).extend(draft.events.iter().filter_map(added_to));
-            }
-            obstacles.push((*id, obstacle));
+            results.push((*id, examine(&mut validator, draft)));
         }
     }
-    obstacles
+    results
 }
 
 /// Drops drafts whose events turned out to be valid, because other replicas had them. Also drops other authors'
-/// drafts that a later write has superseded, usually the author's own copy. `keeps_others` is set while those
-/// drafts are still needed to recognise copies.
+/// drafts that later writes have superseded completely, usually the author's own copy. `keeps_others` is set while
+/// those drafts are still needed to recognise copies.
 pub(crate) fn drop_overtaken(replica: &mut Replica, bag: &Bag, keeps_others: bool) {
     let reducer = &replica.reducer;
     replica.drafts.pending.retain(|(feed, seq), draft| {
@@ -212,11 +261,11 @@ pub(crate) fn drop_overtaken(replica: &mut Replica, bag: &Bag, keeps_others: boo
     let drafts = &replica.drafts.pending;
     let is_of_other =
         |id: &DraftId| id.0.author != key && drafts.get(id).is_some_and(|own| !own.is_returned());
-    if keeps_others || !drafts.keys().any(is_of_other) {
+    if keeps_others {
         return;
     }
-    for (id, changed) in find_obstacles(replica, bag, is_of_other) {
-        if changed.is_some() {
+    for (id, remainder) in find_remainders(replica, bag, is_of_other) {
+        if remainder.is_empty() {
             replica.drafts.pending.remove(&id);
         }
     }
