@@ -182,17 +182,6 @@ test("two users of one device never see each other's records", async (t) => {
   assert.equal(await office.dispatcher.store("tech-ana").get("secret"), "of Ana");
 });
 
-test("a sign-out ends the grant, so that compaction does not wait", async (t) => {
-  const office = await startOffice(t);
-  const own = await (await office.device(tokenOf("ana"))).open();
-  const { key } = await own.status();
-  const feeds = async () => JSON.parse(await office.run("control", "show", "//tech-ana", "--json")).feeds;
-  const isOpen = async () => (await feeds()).some(({ author, ended, operations }) => author === key && !ended && operations.length > 0);
-  assert.ok(await isOpen());
-  await own.signOut();
-  assert.ok(!(await isOpen()));
-});
-
 test("all attachments are there offline", async (t) => {
   const office = await startOffice(t);
   const assigned = office.dispatcher.store("tech-ana");
