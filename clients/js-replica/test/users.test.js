@@ -182,17 +182,6 @@ test("two users of one device never see each other's records", async (t) => {
   assert.equal(await office.dispatcher.store("tech-ana").get("secret"), "of Ana");
 });
 
-test("a sign-out ends the grant, so that compaction does not wait", async (t) => {
-  const office = await startOffice(t);
-  const own = await (await office.device(tokenOf("ana"))).open();
-  const { key } = await own.status();
-  const feeds = async () => JSON.parse(await office.run("control", "show", "//tech-ana", "--json")).feeds;
-  const isOpen = async () => (await feeds()).some(({ author, ended, operations }) => author === key && !ended && operations.length > 0);
-  assert.ok(await isOpen());
-  await own.signOut();
-  assert.ok(!(await isOpen()));
-});
-
 test("all attachments are there offline", async (t) => {
   const office = await startOffice(t);
   const assigned = office.dispatcher.store("tech-ana");
@@ -263,6 +252,41 @@ for (const withKey of [true, false]) {
     assert.deepEqual(problems.filter(({ store }) => store !== "parts"), []);
   });
 }
+
+for (const withKey of [true, false]) {
+  test(`a replica brings back the records that a server has lost ${withKey ? "with" : "without"} its key`, async (t) => {
+    const office = await startOffice(t);
+    const [assigned, phone] = [office.dispatcher.store("tech-ana"), await office.device(tokenOf("ana"))];
+    const own = await phone.open();
+    await office.run("backup", ...(withKey ? ["data"] : ["--via", office.wsUrl]), "copy");
+    await assigned.set("orders", { o1: { site: "Dam", done: false }, o2: { site: "Mill", done: false } });
+    await own.sync();
+    await own.set("orders.o1.done", true);
+    await own.sync();
+    await office.kill();
+    rmSync(join(office.folder, "data"), { recursive: true });
+    cpSync(join(office.folder, "copy"), join(office.folder, "data"), { recursive: true });
+    await office.start();
+
+    const orders = { o1: { site: "Dam", done: true }, o2: { site: "Mill", done: false } };
+    await eventually(async () => assert.deepEqual(await assigned.get("orders"), orders));
+    await own.sync();
+    assert.deepEqual(await own.drafts(), []);
+  });
+}
+
+test("a sign-in and its sign-out take one feed, and leave it closed", async (t) => {
+  const office = await startOffice(t);
+  const phone = await office.device(tokenOf("ana"));
+  for (let visit = 0; visit < 3; visit++) {
+    const own = await phone.open();
+    await own.set("visit", visit);
+    await own.sync();
+    assert.deepEqual(await own.signOut(), { kept: false });
+  }
+  const feeds = (await office.run("control", "show", "//tech-ana")).match(/^feed .*/gm);
+  assert.deepEqual([feeds.length, feeds.filter((line) => line.endsWith("evicted")).length], [4, 3]);
+});
 
 test("a move creates its target, and a live query drops a removed store", async (t) => {
   const office = await startOffice(t);
