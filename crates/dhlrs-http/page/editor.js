@@ -7,6 +7,7 @@ import { contentOf, contentOfValue, control, controlsOf, enter, entered, entryOf
 import { counted, isFile, isKind, messageOf, preview, previewOfRow } from "./format.js";
 import { TYPES, guessOf } from "./input.js";
 import { attributeOf, canonical, childOf, parentOf, presentRow } from "./places.js";
+import { currentToken } from "./token.js";
 
 /** @import { Row } from "./client/index.js" */
 /** @import { Entry } from "./fields.js" */
@@ -36,6 +37,7 @@ const KEY_MS_MIN = 60_000;
  * @property {Record<string, Entry>} entries The content of each control.
  * @property {string} key The idempotency key of an append or a rename.
  * @property {number} [sentAtMs] The time of such a write whose outcome is unknown. Its retry must be the same request.
+ * @property {string} [sentWith] The token of that write.
  */
 
 /**
@@ -165,8 +167,6 @@ export class Editor {
     const draft = this.#draft;
     if (!draft || this.#writing.has(draft)) return;
     const { task } = draft;
-    const isLate = Date.now() - (draft.sentAtMs ?? Infinity) > KEY_MS_MIN;
-    if (isLate && !confirm("The node may have forgotten the first Save by now. If that one has arrived, this one repeats it. Go on?")) return;
     this.#writing.add(draft);
     this.#fill(draft);
     const result = await this.#write(draft, accepted).catch((/** @type {Error} */ error) => error);
@@ -240,15 +240,21 @@ export class Editor {
 
   /** @type {(draft: Draft, query: import("./requests.js").Options, value?: unknown) => Promise<string>} */
   async #postOnce(draft, query, value) {
-    const wasInDoubt = draft.sentAtMs !== undefined;
-    draft.sentAtMs ??= Date.now();
+    const { task: { path, seen }, sentAtMs } = draft;
+    const wasInDoubt = sentAtMs !== undefined;
+    if (!wasInDoubt) Object.assign(draft, { sentAtMs: Date.now(), sentWith: currentToken() });
+    // A key expires, and belongs to its token. Without it, only an unchanged bag node proves that the first write is missing.
+    const isForgotten = wasInDoubt && (Date.now() - sentAtMs > KEY_MS_MIN || draft.sentWith !== currentToken());
+    const [name, text] = !isForgotten ? ["Idempotency-Key", draft.key] : seen ? ["If-Match", `"${seen.revision}"`] : ["If-None-Match", "*"];
     try {
-      return await this.#scope.requests.postOnce(draft.task.path, draft.key, query, value);
+      return await this.#scope.requests.post(path, { [name]: text }, query, value);
     } catch (error) {
       // The store judges a write only if it does not know the key.
       const isJudged = error instanceof DhlrsError && [400, 404, 409, 412, 413].includes(error.status ?? 0);
       if (isJudged || (!wasInDoubt && !isKind(error, "outcome_unknown"))) draft.sentAtMs = undefined;
-      throw error;
+      if (!isForgotten || !isKind(error, "precondition_failed")) throw error;
+      draft.key = newKey();
+      throw new Error(PROBABLY_SAVED, { cause: error });
     }
   }
 
@@ -269,6 +275,7 @@ export class Editor {
 }
 
 const IN_DOUBT = "The answer was lost, so this may be saved already. Press Save again: the node applies it only once.";
+const PROBABLY_SAVED = "Nothing was written now, because the first Save has probably arrived. If you see its result, press Cancel.";
 
 /** @param {Task} task */
 const oldValueOf = ({ kind, attribute, seen }) => (kind === "value" ? seen?.value : kind === "attribute" && attribute !== "" ? seen?.attrs[attribute] : undefined);

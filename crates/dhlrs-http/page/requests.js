@@ -24,13 +24,13 @@ export class Requests {
   }
 
   /**
-   * An append or a rename. The store applies it once, however often it is sent with one `key`. Returns the new path.
+   * An append or a rename. Returns the new path.
    *
-   * @type {(path: string, key: string, query: Options, value?: unknown) => Promise<string>}
+   * @type {(path: string, headers: Record<string, string>, query: Options, value?: unknown) => Promise<string>}
    */
-  async postOnce(path, key, query, value) {
+  async post(path, headers, query, value) {
     const body = value === undefined ? undefined : formatDocument(value);
-    return (await this.#nodes.json(this.#url(path), { method: "POST", query, body, headers: { "Idempotency-Key": key } })).json.path;
+    return (await this.#nodes.json(this.#url(path), { method: "POST", query, body, headers })).json.path;
   }
 
   /** @type {(path: string, file: File, options: Options) => Promise<Imported>} */

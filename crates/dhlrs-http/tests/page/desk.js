@@ -51,12 +51,13 @@ export async function signIn(page, token) {
 }
 
 /**
- * A proxy without sockets. `faultOf` gets each request, and may return `"hang"`, `"lose"` for a lost answer, or a
- * function that changes the JSON of the answer.
+ * A proxy without sockets. `faultOf` gets each request, and may return `"hang"`, `"lose"` for a lost answer, `"drop"` for
+ * a lost request, or a function that changes the JSON of the answer.
  */
 export const proxyOf = (t, node, faultOf) => mockServer(t, (from, to) => {
   const fault = faultOf(from);
   if (fault === "hang") return;
+  if (fault === "drop") return void to.writeHead(502).end();
   const onward = request(node.url + from.url, { method: from.method, headers: from.headers, agent: false }, (answer) => {
     answer.on("error", () => to.destroy());
     if (fault === "lose") to.writeHead(502).end();

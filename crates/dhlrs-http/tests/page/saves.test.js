@@ -86,6 +86,29 @@ test("a second Save after a lost answer adds the item once", async (t) => {
   assert.deepEqual(await store.get("log"), ["first", "second"]);
 });
 
+test("a second Save with a new token adds the item only if the first one is missing", async (t) => {
+  const lines = [`${ANNA} name=anna write`, `${ANNA_AGAIN} name=anna write`];
+  for (const hasArrived of [true, false]) {
+    const { node, store } = await started(t, "", lines);
+    await store.set("log", ["first"]);
+    let isCut = false;
+    const page = await open(t, await proxyOf(t, node, ({ method, url }) => isCut && method === "POST" && url.includes("/log?") && (hasArrived ? "lose" : "drop")), "store=main&path=log");
+    await signIn(page, ANNA);
+    await button(page, "Add item").click();
+    await labelled(page, "Value").fill("second");
+    isCut = true;
+    await button(page, "Save").click();
+    await shows(page, "#editor-note", /answer was lost/);
+    isCut = false;
+    setTokens(node, lines.slice(1));
+    await page.locator("#token-drafts").waitFor();
+    await signIn(page, ANNA_AGAIN);
+    await button(page, "Save").click();
+    await (hasArrived ? shows(page, "#editor-note", /has probably arrived/) : page.locator("#editor").waitFor({ state: "hidden" }));
+    await holds(store, "log", ["first", "second"]);
+  }
+});
+
 test("a text keeps its CRLF, whether it is unchanged or edited", async (t) => {
   const { node, store } = await started(t);
   await store.set("mail", { body: "a\r\nb\nc\r\n", subject: "s" });
