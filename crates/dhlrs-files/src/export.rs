@@ -37,6 +37,8 @@ use crate::progress::Progress;
 use crate::spool::Spool;
 use crate::stored::branch_row;
 
+const DEFAULT_TIMEOUT: Duration = Duration::from_millis(DEFAULT_TIMEOUT_MS);
+
 /// Writes a branch of a store as a document, all at one revision. Resolvers are not run.
 #[derive(Debug)]
 #[must_use = "nothing is exported without `write`"]
@@ -187,9 +189,7 @@ impl Export {
             OutputFormat::TypedJson | OutputFormat::TypedXml
         );
         let has_expiry = is_typed && options.at.is_none();
-        let timeout = options
-            .timeout
-            .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS));
+        let timeout = options.timeout.unwrap_or(DEFAULT_TIMEOUT);
         // Deadlines belong to no revision. An entry may begin or end while the read starts, so they are listed twice.
         let mut expiry = ExpiryWriter::default();
         if has_expiry {
@@ -263,12 +263,7 @@ impl OpenExport {
     /// `Io`, `TableTooLarge`, `Unwritable` if the format cannot hold the data, or `Request` if the store fails. The
     /// document is then incomplete.
     pub async fn write(mut self, mut out: impl Write + Send) -> Result<ExportReport, FileError> {
-        let lost = document(&self.top, &mut self.rows, &self.form, &mut out).await?;
-        let (losses, table) = match lost {
-            Lost::Nothing => Default::default(),
-            Lost::OfDocument(losses) => (losses, TableChanges::default()),
-            Lost::OfTable(changes) => (Losses::default(), changes),
-        };
+        let (losses, table) = document(&self.top, &mut self.rows, &self.form, &mut out).await?;
         if losses.characters > 0 {
             let first = losses
                 .first
@@ -284,24 +279,13 @@ impl OpenExport {
             false => Ok(0),
         };
         let mut notes = self.rows.rows.notes().to_vec();
+        let top = self.top.name.parse()?;
+        let timeout = self.timeout.unwrap_or(DEFAULT_TIMEOUT);
         if !self.is_of_past {
-            let top = self.top.name.parse()?;
-            let timeout = self
-                .timeout
-                .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS));
             notes.extend(notes::conflicts(&self.store, &top, timeout).await);
         }
         let attachments_missing = match self.rows.files {
-            Some(files) => {
-                files
-                    .write(
-                        &self.store,
-                        &self.top.name.parse()?,
-                        self.timeout
-                            .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS)),
-                    )
-                    .await?
-            }
+            Some(files) => files.write(&self.store, &top, timeout).await?,
             None => Vec::new(),
         };
         Ok(ExportReport {
@@ -361,13 +345,6 @@ enum Form {
     Table(Style),
 }
 
-/// The differences between the output and the tree.
-enum Lost {
-    Nothing,
-    OfDocument(Losses),
-    OfTable(TableChanges),
-}
-
 #[derive(Debug)]
 struct ExportedRows {
     expiry: ExpiryWriter,
@@ -379,36 +356,32 @@ struct ExportedRows {
     files: Option<Attachments>,
 }
 
+/// Returns the differences between the output and the tree.
 async fn document<W: Write + Send>(
     top: &ReadRow,
     rows: &mut ExportedRows,
     form: &Form,
     mut out: W,
-) -> Result<Lost, FileError> {
-    let shown = |mut attributes: Attributes| {
-        let hidden: &[&str] = match form {
-            Form::Document { .. } if top.value.is_some() => {
-                &[marks::SHAPE, marks::POSITION, marks::NUMBERS]
-            }
-            _ => &[],
-        };
-        for name in hidden {
+) -> Result<(Losses, TableChanges), FileError> {
+    let mut attributes = top.attributes.clone();
+    if matches!(form, Form::Document { .. }) && top.value.is_some() {
+        for name in [marks::SHAPE, marks::POSITION, marks::NUMBERS] {
             attributes.remove(name);
         }
-        attributes
-    };
-    let attributes = &shown(top.attributes.clone());
+    }
+    let (attributes, mut changes) = (&attributes, TableChanges::default());
     let losses = match (&top.value, form) {
         (_, Form::Table(style)) => {
             let mut table = TableWriter::new(style.clone(), attributes);
             while let Some(row) = next(rows).await? {
                 table.row(row)?;
             }
-            Lost::OfTable(table.finish(&mut out)?)
+            changes = table.finish(&mut out)?;
+            Losses::default()
         }
         (Some(value), Form::TypedJson) => {
             TypedJsonWriter::value(&mut out, value, attributes)?;
-            Lost::Nothing
+            Losses::default()
         }
         (
             _,
@@ -416,16 +389,16 @@ async fn document<W: Write + Send>(
                 format: OutputFormat::Json,
                 key,
             },
-        ) => Lost::OfDocument(json(top, attributes, rows, key, false, &mut out).await?),
+        ) => json(top, attributes, rows, key, false, &mut out).await?,
         (_, Form::Document { format, key }) => {
             let (mut spool, is_typed) = (Spool::new(), *format != OutputFormat::Jsonl);
             let mut losses = json(top, attributes, rows, key, is_typed, &mut spool).await?;
             spool.rewind()?;
             losses.values += conversion::write(*format, spool, &mut out)?;
-            Lost::OfDocument(losses)
+            losses
         }
         (Some(value), Form::Xml { form, root }) => {
-            Lost::OfDocument(XmlWriter::value(&mut out, *form, root, value, attributes)?)
+            XmlWriter::value(&mut out, *form, root, value, attributes)?
         }
         (None, Form::TypedJson) => {
             let mut bag = TypedJsonWriter::begin(&mut out)?;
@@ -433,19 +406,18 @@ async fn document<W: Write + Send>(
                 bag.row(&row)?;
             }
             bag.finish(attributes)?;
-            Lost::Nothing
+            Losses::default()
         }
         (None, Form::Xml { form, root }) => {
             let mut bag = XmlWriter::begin(&mut out, *form, root, attributes)?;
             while let Some(row) = next(rows).await? {
-                let attributes = shown(row.attributes);
-                bag.row(&Row { attributes, ..row })?;
+                bag.row(&row)?;
             }
-            Lost::OfDocument(bag.finish()?.1)
+            bag.finish()?.1
         }
     };
     out.flush()?;
-    Ok(losses)
+    Ok((losses, changes))
 }
 
 /// With `is_typed`, the values below a bag have type tags.
