@@ -154,10 +154,12 @@ export class DocumentStore {
    * @returns {AsyncGenerator<Found<Stated<T>>["rows"][number], void>}
    */
   async *queryAll(pattern, { after, limit, ...options } = {}) {
-    const caller = this.#caller();
+    const [caller, seen] = [this.#caller(), new Set()];
+    // A record whose sort value changes can move to a later page.
+    const isNew = (/** @type {string} */ key) => !options.sort || seen.size < seen.add(key).size;
     do {
       const found = await this.#query(pattern, { ...options, after, limit: limit || ROWS }, caller);
-      yield* found.rows;
+      yield* found.rows.filter(({ store, path }) => isNew(`${store}/${path}`));
       after = found.after;
     } while (after);
   }

@@ -35,6 +35,13 @@ test("`queryAll` gives each row, and warns only of notes", async (t) => {
   assert.match(warnings.pop(), /pirce/);
 });
 
+test("`queryAll` gives a record once, even if its sort value rises", async () => {
+  await store.set("prices", { a: 1, b: 2, c: 3 });
+  for await (const { path, value } of store.queryAll("prices.*", { sort: "$value", limit: 2 })) if (value < 100) await store.add(path, 10);
+  assert.deepEqual(await store.get("prices"), { a: 11, b: 12, c: 13 });
+  await store.remove("prices");
+});
+
 test("a followed result keeps `more` current beyond its limit", { timeout: 60_000 }, async (t) => {
   await store.set("hall.rows.r1", 1);
   const results = store.follow("hall.rows.*", { limit: 1, signal: t.signal })[Symbol.asyncIterator]();

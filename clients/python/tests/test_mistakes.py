@@ -28,6 +28,13 @@ class CutResults(NodeCase):
             self.store.remove(["parcels", label])
         self.assertFalse(next(results).more)
 
+    def test_query_all_yields_a_record_once_even_if_its_sort_value_rises(self):
+        self.store.set("prices", {"a": 1, "b": 2, "c": 3})
+        for row in self.store.query_all("prices.*", sort="$value", limit=2):
+            self.assertLess(row.value, 10)
+            self.store.add(row.path, 10)
+        self.assertEqual(self.store.get("prices"), {"a": 11, "b": 12, "c": 13})
+
     def test_query_all_yields_each_record_in_order(self):
         async def downwards():
             async with dhlrs.connect_async(self.node.url) as connection:

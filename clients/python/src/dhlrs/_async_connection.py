@@ -151,14 +151,13 @@ class AsyncDocumentStore:
     fetch_into = _reading(_reads.fetch_into)
 
     async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record]:
-        page: dict[str, Any] | None = _reads.first_page(query)
+        pages = _reads.Pages(query)
         driver = self._driver.get()
         caller = await driver.caller()
-        while page is not None:
-            found = await driver.run(_reads.query(self._address, pattern, **page), caller)
-            for row in found.rows:
+        while pages.options:
+            found = await driver.run(_reads.query(self._address, pattern, **pages.options), caller)
+            for row in pages.take(found):
                 yield row
-            page = {**page, "after": found.after} if found.after else None
 
     @contextlib.asynccontextmanager
     async def lock(

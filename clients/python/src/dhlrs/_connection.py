@@ -134,15 +134,14 @@ class DocumentStore:
         """Yields all records of a query. It takes the options of `query`; `limit` is the page size.
 
         Each page is read at its own revision, so a record whose sort value changes meanwhile can
-        be missed or returned twice.
+        be missed.
         """
-        page: dict[str, Any] | None = _reads.first_page(query)
+        pages = _reads.Pages(query)
         driver = self._connection._driver
         caller = driver.get().caller()
-        while page is not None:
-            found = driver.get().run(_reads.query(self._address, pattern, **page), caller)
-            yield from found.rows
-            page = {**page, "after": found.after} if found.after else None
+        while pages.options:
+            found = driver.get().run(_reads.query(self._address, pattern, **pages.options), caller)
+            yield from pages.take(found)
 
     @contextlib.contextmanager
     def lock(

@@ -100,9 +100,21 @@ def query(
     return found_of(pattern, answer.json, Revision.parse(answer.etag))
 
 
-def first_page(query: dict[str, Any]) -> dict[str, Any]:
-    """The options of the first query of `query_all`."""
-    return {**query, "limit": query.get("limit") or _DEFAULT_ROWS_MAX}
+class Pages:
+    """The queries of `query_all`."""
+
+    def __init__(self, query: dict[str, Any]) -> None:
+        self.options: dict[str, Any] = {**query, "limit": query.get("limit") or _DEFAULT_ROWS_MAX}
+        """The options of the next query. Empty after the last page."""
+        self._seen: set[tuple[str | None, str]] = set()
+
+    def take(self, found: Found) -> list[Record]:
+        """Returns the new rows. A record whose sort value changes can move to a later page."""
+        rows = [row for row in found.rows if (row.store, row.path) not in self._seen]
+        if self.options.get("sort"):
+            self._seen.update((row.store, row.path) for row in rows)
+        self.options = {**self.options, "after": found.after} if found.after else {}
+        return rows
 
 
 def found_of(pattern: str, json: dict[str, Any], revision: Revision) -> Found:

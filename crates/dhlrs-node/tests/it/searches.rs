@@ -56,6 +56,12 @@ async fn a_search_without_a_limit_is_whole_or_refused() {
     let some = search().limit(10_001).all().into_types::<i32>();
     assert_eq!(some.await.unwrap(), all[..10_001]);
 
+    let mut sorted = search().sort("$value").all();
+    let first = sorted.next().await.unwrap().unwrap();
+    store.set(first.path, 20_000).await.unwrap();
+    assert_eq!(sorted.into_types::<i32>().await.unwrap(), all[1..]);
+    store.set("stamps.s00000", 0).await.unwrap();
+
     let error = search().await.unwrap_err();
     assert_eq!(error.refusal(), Some(RefusalKind::TooLarge));
     let mut results = search().follow().await.unwrap();

@@ -1,9 +1,11 @@
 //! All records of a search, page by page.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::{fmt, vec};
 
+use dhlrs_path::StoreName;
 use dhlrs_wire::{Note, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX};
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
@@ -17,7 +19,7 @@ impl SearchBuilder {
     /// Streams all matches, up to the [`limit`](Self::limit).
     ///
     /// The stream reads pages of up to 10,000 records, each at its own revision. So a record whose sort value changes
-    /// meanwhile may appear twice, or not at all.
+    /// meanwhile may be missed. A sorted stream remembers its paths, so that no record appears twice.
     pub fn all(self) -> HitStream {
         let mut stream = HitStream {
             left: self.limit.unwrap_or(usize::MAX),
@@ -25,7 +27,7 @@ impl SearchBuilder {
             records: Vec::new().into_iter(),
             next_page: None,
             after: None,
-
+            seen: BTreeSet::new(),
             note_details: Vec::new(),
         };
         stream.prepare_page(stream.search.clone());
@@ -43,7 +45,8 @@ pub struct HitStream {
     /// `None`: `records` is the last page.
     next_page: Option<BoxFuture<'static, Result<Hits, Error>>>,
     after: Option<String>,
-
+    /// The stores and paths of the records of a sorted search so far.
+    seen: BTreeSet<(Option<StoreName>, String)>,
     note_details: Vec<Note>,
 }
 
@@ -91,7 +94,11 @@ impl HitStream {
         self.next_page = Some(Box::pin(search.ask()));
     }
 
-    fn turn_to(&mut self, page: Hits) {
+    fn turn_to(&mut self, mut page: Hits) {
+        if matches!(&self.search.search, Ok(search) if search.sort.is_some()) {
+            let is_new = |hit: &Hit| self.seen.insert((hit.store.clone(), hit.path.to_string()));
+            page.records.retain(is_new);
+        }
         self.left = self.left.saturating_sub(page.records.len());
         self.records = page.records.into_iter();
         for note in page.note_details {
