@@ -6,6 +6,7 @@
 mod layout;
 mod list;
 mod node;
+mod spelling;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +19,8 @@ use dhlrs_path::Path;
 use self::layout::Layout;
 use self::node::FileNode;
 pub use self::node::label_by_key;
-pub use self::table::{LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, retyped};
+pub use self::spelling::{cell_text, is_grouped, retyped, with_point};
+pub use self::table::{LABEL_COLUMN, VALUE_COLUMN, exported_file_name};
 use crate::content::by_labels;
 use crate::error::{PlanError, PlanErrorKind, invalid};
 use crate::files;
@@ -88,7 +90,6 @@ pub fn plan_import(
             "an import needs the path of a bag node, and rows without attributes or resolvers",
         ));
     }
-    let below = &*table::with_column_types(below, old, &part.rules);
     let top = Row {
         value,
         attributes: shape_mark(part.is_list.then_some(Shape::List)),
@@ -100,13 +101,9 @@ pub fn plan_import(
         starts: &part.starts,
         unfinished: part.unfinished,
     };
-    let layout = match (part.rules.form, old, new.children().next()) {
-        (ImportForm::Table { .. }, Some(table), Some(first)) => Layout::of(first.below, table),
-        _ => Layout::default(),
-    };
     let mut importer = Importer {
         rules: &part.rules,
-        layout,
+        layout: Layout::of(below, old, &part.rules)?,
         top: path,
         above: Vec::new(),
         rows: Vec::new(),
@@ -121,7 +118,7 @@ pub fn plan_import(
 
 struct Importer<'a> {
     rules: &'a ImportRules,
-    layout: Layout,
+    layout: Layout<'a>,
     top: &'a Path<'static>,
     /// The labels of the open bags. The first is a placeholder for the top level.
     above: Vec<Label>,
@@ -217,10 +214,7 @@ impl Importer<'_> {
                 let items = Vec::from_iter(items.iter().map(item));
                 self.bag(row, FileNode::whole(&list, &items), old, replaces)
             }
-            _ => {
-                self.value(row, value, old, replaces);
-                Ok(())
-            }
+            _ => self.value(row, value, old, replaces),
         }
     }
 
@@ -240,12 +234,18 @@ impl Importer<'_> {
         }
     }
 
-    fn value(&mut self, mut row: Row, value: &Value, old: Option<BagNode<'_>>, replaces: bool) {
+    fn value(
+        &mut self,
+        mut row: Row,
+        value: &Value,
+        old: Option<BagNode<'_>>,
+        replaces: bool,
+    ) -> Result<(), PlanError> {
         let stored = old.and_then(|old| old.stored_value());
-        let value = self.typed(value, stored);
+        let value = self.typed(&row.label, value, stored)?;
         if let Some(bag) = old.filter(|old| old.is_bag()) {
             if is_empty(&value) && !replaces {
-                return;
+                return Ok(());
             }
             if replaces {
                 self.plan.edits.push(Edit::set(bag.path(), value.clone()));
@@ -256,20 +256,27 @@ impl Importer<'_> {
             row.value = Some(value);
             self.push(row);
         }
+        Ok(())
     }
 
     /// Gives a value the stored type, if it is a spelling of that type. A cell of a table has its type already.
-    fn typed(&self, value: &Value, stored: Option<&Value>) -> Value {
+    fn typed(&self, name: &str, value: &Value, stored: Option<&Value>) -> Result<Value, PlanError> {
         let is_table = matches!(self.rules.form, ImportForm::Table { .. });
-        match (value, stored) {
+        Ok(match (value, stored) {
             _ if is_table || stored == Some(value) => value.clone(),
+            (Value::Text(text), Some(stored)) if self.rules.form == ImportForm::Settings => {
+                match retyped(name, text, stored, false) {
+                    Err(_) if self.rules.mode == ImportMode::Replace => value.clone(),
+                    read => read?,
+                }
+            }
             (Value::List(list), Some(Value::List(stored))) => {
                 let items = Vec::from_iter(list.items().iter().map(Some));
                 let stored = Vec::from_iter(stored.items().iter().map(Some));
                 flat_list(&items, &stored, false).unwrap_or_else(|| value.clone())
             }
             _ => with_stored_type(value, stored, false),
-        }
+        })
     }
 
     fn file(
@@ -423,10 +430,9 @@ impl Importer<'_> {
     ) -> Result<(), PlanError> {
         match old {
             Some(old) if self.is_table() => self.record(row, new, old),
-            None if self.is_table()
-                && let Some(below) = self.layout.record(&new.row.label, new.below) =>
-            {
-                self.node(row, FileNode::whole(new.row, &below), None, replaces)
+            None if self.is_table() => {
+                let (top, below) = self.layout.record(new.row, new.below)?;
+                self.node(row, FileNode::whole(&top, &below), None, replaces)
             }
             _ => self.node(row, new, old, replaces),
         }

@@ -59,8 +59,8 @@ pub use dotted::check_dotted;
 pub use error::{PlanError, PlanErrorKind};
 pub use files::{blob_of, written_hashes};
 pub use import::{
-    ImportPlan, LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, label_by_key,
-    plan_import, retyped,
+    ImportPlan, LABEL_COLUMN, VALUE_COLUMN, cell_text, exported_file_name, is_grouped,
+    label_by_key, plan_import, retyped, with_point,
 };
 pub use item_matcher::sources;
 pub use labels::{LabelSeed, RULES, first_label, label_of};

@@ -9,6 +9,7 @@ use dhlrs_bag::{Bag, BagNode, List, VALUE_BYTES_MAX, Value};
 use dhlrs_path::Path;
 
 use crate::error::{PlanError, invalid};
+use crate::import::retyped;
 use crate::item_matcher;
 
 /// Converts a value to the type of the stored one, if it is a spelling of that type. JavaScript writes 21.0 as 21, and
@@ -65,6 +66,7 @@ pub(crate) fn untyped(value: &Value, stored: Option<&Value>) -> Option<Value> {
 
 /// Like [`untyped`], for a plain edit. There bytes are the spelling of a number, which a decimal or a text can keep.
 pub(crate) fn untyped_plain(
+    name: &str,
     value: &Value,
     stored: Option<&Value>,
 ) -> Result<Option<Value>, PlanError> {
@@ -73,6 +75,15 @@ pub(crate) fn untyped_plain(
     let spelling = match value {
         Value::Bytes(spelling) => String::from_utf8_lossy(spelling.as_slice()),
         Value::Int(_) | Value::Bool(_) if keeps_text => value.to_string().into(),
+        Value::Text(typed)
+            if let Some(number @ (Value::Int(_) | Value::Float(_) | Value::Decimal(_))) =
+                stored
+                && typed.contains(',')
+                && looks_like_scalar(&typed.replace([',', '.'], "")) =>
+        {
+            let read = retyped(name, typed, number, false).map(Some);
+            return read.map_err(|why| invalid(format!("{why}, or choose `--type text`")));
+        }
         _ => return Ok(untyped(value, stored)),
     };
     if keeps_text {

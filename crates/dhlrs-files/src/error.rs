@@ -51,8 +51,8 @@ pub enum FileErrorKind {
     Unfit,
     /// An XML or typed file has a bag at a path where the store has a value.
     BagOverValue,
-    /// The top level of the file cannot be merged with the stored data: one is a list and the other is an object, or
-    /// rows without a key differ from the stored rows.
+    /// The file cannot be merged with the stored data: its top level is a list over an object or the reverse, rows
+    /// without a key differ from the stored rows, or a text does not have the stored type.
     OtherData,
     /// The import was written, but a merge policy kept a different value from the imported value.
     ImportOverruled,

@@ -153,7 +153,7 @@ impl Import {
         self
     }
 
-    /// Reads `1.250,5` as 1250.5 in columns of numbers.
+    /// Reads `1.250,5` as 1250.5 in columns of numbers. A table with semicolons needs this only if it is ambiguous.
     pub fn decimal_comma(mut self) -> Self {
         self.options.decimal_comma = true;
         self

@@ -49,6 +49,8 @@ pub enum ImportForm {
         /// Whether numbers are written as 2,5.
         has_decimal_comma: bool,
     },
+    /// Names with values that are all text, as in a `.env` file.
+    Settings,
 }
 
 /// The effect of an import on stored data.

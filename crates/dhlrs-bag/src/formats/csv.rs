@@ -125,6 +125,11 @@ impl<R: Read> CsvReader<R> {
         self.columns.iter().flatten()
     }
 
+    /// Returns the column separator. `None`: no item has been read yet.
+    pub fn separator(&self) -> Option<u8> {
+        Some(self.rows.as_ref()?.get_ref().separator())
+    }
+
     /// Returns the line on which the last row that was read begins, counted from 1.
     pub const fn line(&self) -> u64 {
         self.line
@@ -244,7 +249,7 @@ impl<R: Read> CsvReader<R> {
 
     // Rejects a line that is quoted as a whole. Some programs write such lines, which would parse as a single cell.
     fn check_quotes(&self) -> Result<(), FormatError> {
-        let separator = (self.rows.as_ref()).map(|rows| char::from(rows.get_ref().separator()));
+        let separator = self.separator().map(char::from);
         let is_quoted = |cell: &str| separator.is_some_and(|separator| cell.contains(separator));
         let is_header_too = match self.columns.as_slice() {
             [Some(only)] => is_quoted(only),

@@ -35,7 +35,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         ),
         Kind::OtherData => (
             BadInput,
-            "--key FIELD matches records by a field, and --replace makes the store equal to the file",
+            "--key FIELD matches records by a field, --types COLUMN=TYPE changes the type of a column, and --replace makes the store equal to the file",
         ),
         Kind::ImportOverruled => (
             Refused(RefusalKind::Invalid),

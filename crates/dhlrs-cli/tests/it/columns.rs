@@ -101,7 +101,8 @@ fn a_cell_of_another_type_is_refused_with_its_line_and_cause() {
 fn ambiguous_numbers_and_times_get_a_note() {
     let desk = Desk::new();
     for (cell, types, typed, note) in [
-        ("2,5", "auto", r#"text "2,5""#, "--decimal-comma"),
+        ("2,500", "auto", r#"text "2,500""#, "--decimal-comma"),
+        ("2,5", "auto", "float 2.5", "v=float"),
         ("3.400", "auto", "float 3.4", "is a thousands separator"),
         ("3.400,5", "auto --decimal-comma", "float 3400.5", "v=float"),
         (
@@ -222,4 +223,14 @@ fn a_point_that_is_read_as_thousands_draws_a_note_and_a_key_keeps_its_spelling()
         0,
         &["line 2", "space after the colon"],
     );
+}
+
+#[test]
+fn set_reads_a_decimal_comma_over_a_number() {
+    let desk = Desk::new();
+    desk.run("set //main/v 1.5").ok();
+    desk.run("set //main/v 2,5").ok();
+    let refused = desk.run("set //main/v 1,250");
+    assert!(refused.err.contains("not clearly"), "{refused:?}");
+    assert_eq!(desk.typed("//main/v"), "float 2.5");
 }

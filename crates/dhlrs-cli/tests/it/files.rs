@@ -76,7 +76,7 @@ fn latin1(text: &str) -> Vec<u8> {
 }
 
 const WELLS: &str =
-    r#"[{"well":"W1","place":"Norte","depth":"31,5"},{"well":"W2","place":"Sul","depth":"8"}]"#;
+    r#"[{"well":"W1","place":"Norte","depth":"31,5m"},{"well":"W2","place":"Sul","depth":"8"}]"#;
 
 #[test]
 fn tables_with_other_separators() {
@@ -84,33 +84,33 @@ fn tables_with_other_separators() {
     for (name, content) in [
         (
             "semicolon.csv",
-            "well;place;depth\r\nW1;Norte;31,5\r\nW2;Sul;8\r\n",
+            "well;place;depth\r\nW1;Norte;31,5m\r\nW2;Sul;8\r\n",
         ),
         (
             "tab.csv",
-            "well\tplace\tdepth\nW1\tNorte\t31,5\nW2\tSul\t8\n",
+            "well\tplace\tdepth\nW1\tNorte\t31,5m\nW2\tSul\t8\n",
         ),
-        ("pipe.csv", "well|place|depth\nW1|Norte|31,5\nW2|Sul|8\n"),
+        ("pipe.csv", "well|place|depth\nW1|Norte|31,5m\nW2|Sul|8\n"),
         (
             "comma.csv",
-            "well,place,depth\nW1,Norte,\"31,5\"\nW2,Sul,8\n",
+            "well,place,depth\nW1,Norte,\"31,5m\"\nW2,Sul,8\n",
         ),
         (
             "named.csv",
-            "sep=;\r\nwell;place;depth\r\nW1;Norte;31,5\r\nW2;Sul;8\r\n",
+            "sep=;\r\nwell;place;depth\r\nW1;Norte;31,5m\r\nW2;Sul;8\r\n",
         ),
         (
             "ending.tsv",
-            "well\tplace\tdepth\nW1\tNorte\t31,5\nW2\tSul\t8\n",
+            "well\tplace\tdepth\nW1\tNorte\t31,5m\nW2\tSul\t8\n",
         ),
         (
             "quoted.csv",
-            "\"well\";\"place\";\"depth\"\n\"W1\";\"Norte\";\"31,5\"\n\"W2\";\"Sul\";\"8\"\n",
+            "\"well\";\"place\";\"depth\"\n\"W1\";\"Norte\";\"31,5m\"\n\"W2\";\"Sul\";\"8\"\n",
         ),
     ] {
         files.reads(name, content, &[], WELLS);
     }
-    let given = "well:place:depth\nW1:Norte:31,5\nW2:Sul:8\n";
+    let given = "well:place:depth\nW1:Norte:31,5m\nW2:Sul:8\n";
     files.reads("given.csv", given, &["--delimiter", ":"], WELLS);
     files.reads("given.txt", given, &["--delimiter", ":"], WELLS);
     let unclear = "well;depth, m\nW1;31,5\nW2;8,0\n";
@@ -124,7 +124,7 @@ fn tables_with_other_separators() {
         "unclear.csv",
         unclear,
         &["--delimiter", ";", "--key", "well"],
-        r#"{"W1":{"well":"W1","depth, m":"31,5"},"W2":{"well":"W2","depth, m":"8,0"}}"#,
+        r#"{"W1":{"well":"W1","depth, m":"31.5"},"W2":{"well":"W2","depth, m":"8.0"}}"#,
     );
 }
 
@@ -134,19 +134,19 @@ fn tables_with_more_and_less_than_their_cells() {
     for (name, content) in [
         (
             "empty-rows.csv",
-            "well,place,depth\r\n,,\r\nW1,Norte,\"31,5\"\r\n\r\n , ,\r\nW2,Sul,8\r\n,,\r\n,,\r\n",
+            "well,place,depth\r\n,,\r\nW1,Norte,\"31,5m\"\r\n\r\n , ,\r\nW2,Sul,8\r\n,,\r\n,,\r\n",
         ),
         (
             "comma-behind.csv",
-            "well,place,depth,\nW1,Norte,\"31,5\",\nW2,Sul,8,\n",
+            "well,place,depth,\nW1,Norte,\"31,5m\",\nW2,Sul,8,\n",
         ),
         (
             "empty-columns.csv",
-            "well,,place,depth,,\nW1,,Norte,\"31,5\",,\nW2,,Sul,8\n",
+            "well,,place,depth,,\nW1,,Norte,\"31,5m\",,\nW2,,Sul,8\n",
         ),
         (
             "old-mac.csv",
-            "well,place,depth\rW1,Norte,\"31,5\"\rW2,Sul,8\r",
+            "well,place,depth\rW1,Norte,\"31,5m\"\rW2,Sul,8\r",
         ),
     ] {
         files.reads(name, content, &[], WELLS);
@@ -169,7 +169,7 @@ fn tables_with_more_and_less_than_their_cells() {
         ("title-cells.csv", "Wells;;\n;;\n"),
         ("title-alone.csv", "Wells\n\n"),
     ] {
-        let table = format!("{title}well;place;depth\nW1;Norte;31,5\nW2;Sul;8\n");
+        let table = format!("{title}well;place;depth\nW1;Norte;31,5m\nW2;Sul;8\n");
         let (target, done) = files.import(name, table.as_bytes(), &[]);
         assert!(
             done.err.contains("line 3 is read as the header"),
@@ -353,7 +353,7 @@ fn tables_in_another_dialect_and_other_files_are_reported() {
         "decimal.csv",
         "well;depth;note\nW1;31,5\nW2;8,25\n",
         &[],
-        r#"[{"well":"W1","depth":"31,5","note":""},{"well":"W2","depth":"8,25","note":""}]"#,
+        r#"[{"well":"W1","depth":"31.5","note":""},{"well":"W2","depth":"8.25","note":""}]"#,
     );
     files.reads(
         "names.csv",

@@ -246,7 +246,7 @@ impl Importer<'_> {
         let bounds = [marks::child_at(list, -1), None];
         let ranks = ranks_between(bounds, &labels, vec![None; labels.len()]);
         for ((record, label), rank) in added.into_iter().zip(&labels).zip(ranks) {
-            self.node(ranked(label, &rank, None), record, None, false)?;
+            self.child(ranked(label, &rank, None), record, None, false)?;
         }
         Ok(!labels.is_empty())
     }

@@ -57,7 +57,7 @@ pub(super) fn keep_type(tree: &Bag, step: &mut Cow<'_, GuardedEdit>) -> Result<(
     else {
         return Ok(());
     };
-    if let Some(value) = untyped_plain(value, stored_scalar(tree, path))?
+    if let Some(value) = untyped_plain(path.as_str(), value, stored_scalar(tree, path))?
         && let Edit::Set { content, .. } = &mut step.to_mut().edit
     {
         *content = Some(Content::Value(value));

@@ -1,7 +1,7 @@
 //! The typed value of a cell.
 
 use dhlrs_bag::Value;
-use dhlrs_document::cell_text;
+use dhlrs_document::{cell_text, is_grouped, with_point};
 
 use super::column_type::ColumnType;
 
@@ -82,25 +82,15 @@ impl Numbers {
 
     /// Whether the point in a number may group thousands, as in `1.250`.
     pub(super) fn may_be_grouped(self, cell: &str) -> bool {
-        !self.has_decimal_comma && cell.matches('.').count() == 1 && is_grouped(cell)
+        !self.has_decimal_comma && cell.matches('.').count() == 1 && is_grouped(cell, '.')
     }
 
     fn with_point(self, cell: &str) -> Option<String> {
         if !self.has_decimal_comma {
             return Some(cell.to_owned());
         }
-        let (whole, fraction) = cell.split_at(cell.find(',').unwrap_or(cell.len()));
-        (!whole.contains('.') || is_grouped(whole))
-            .then(|| whole.replace('.', "") + &fraction.replace(',', "."))
+        with_point(cell)
     }
-}
-
-fn is_grouped(number: &str) -> bool {
-    let mut groups = number.trim_start_matches(['+', '-']).split('.');
-    let first = groups.next().unwrap_or_default();
-    (1..=3).contains(&first.len())
-        && !first.starts_with('0')
-        && groups.all(|group| group.len() == 3)
 }
 
 /// Parses a date, or a date and a time without a zone, as a timestamp in UTC.

@@ -7,7 +7,7 @@ use dhlrs_bag::{
     Attributes, Bag, BagNode, Branch, Content, Edit, EditErrorKind, GuardedEdit, Precondition,
     Value, marks,
 };
-use dhlrs_document::{PlanErrorKind, plan_import, retyped};
+use dhlrs_document::{PlanError, PlanErrorKind, plan_import, retyped};
 use dhlrs_node_core::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
@@ -291,7 +291,13 @@ impl Writer<'_> {
             .filter(|_| held.is_plain_xml)
         {
             let mut edits = Vec::new();
-            keep_types(old, new, &mut edits);
+            keep_types(
+                old,
+                new,
+                self.options.replace || self.options.if_missing,
+                &mut edits,
+            )
+            .map_err(|error| FileError::of(FileErrorKind::OtherData, error))?;
             wanted = laid_over(edits, wanted)?;
         }
         // Most formats cannot express the attributes of the top bag node. In the root of a store, these attributes hold
@@ -413,18 +419,28 @@ fn laid_over(edits: impl IntoIterator<Item = Edit>, mut bag: Bag) -> Result<Bag,
     Ok(bag)
 }
 
-/// Collects the edits that give the texts of an XML file the stored types. The depth of a tree bounds the recursion.
-fn keep_types(old: BagNode<'_>, new: BagNode<'_>, edits: &mut Vec<Edit>) {
+/// Collects the edits that give the texts of an XML file the stored types. A text of another type is an error, unless the
+/// import `allows_text`. The depth of a tree bounds the recursion.
+fn keep_types(
+    old: BagNode<'_>,
+    new: BagNode<'_>,
+    allows_text: bool,
+    edits: &mut Vec<Edit>,
+) -> Result<(), PlanError> {
     if let (Some(stored), Some(Value::Text(text))) = (old.value(), new.value())
         && stored.as_text().is_none()
     {
-        edits.extend(retyped(text, stored, false).map(|value| Edit::set(new.path(), value)));
+        match retyped(new.path().as_str(), text, stored, false) {
+            Err(_) if allows_text => {}
+            read => edits.push(Edit::set(new.path(), read?)),
+        }
     }
     for child in new.children() {
         if let Some(old) = old.child(child.label()) {
-            keep_types(old, child, edits);
+            keep_types(old, child, allows_text, edits)?;
         }
     }
+    Ok(())
 }
 
 fn blob(node: BagNode<'_>) -> Option<&str> {

@@ -117,9 +117,18 @@ impl FileReader<'_> {
                 });
                 Some(line)
             });
-            let reader = table_reader(text, options, separator, header_line);
-            let table = Table::survey(reader, options, self.doubts)?;
-            let has_decimal_comma = options.decimal_comma;
+            let (reader, known) = (
+                table_reader(text, options, separator, header_line),
+                self.doubts.0.len(),
+            );
+            let mut table = Table::survey(reader, options, options.decimal_comma, self.doubts)?;
+            if table.needs_commas() {
+                self.doubts.0.truncate(known);
+                let text = from_start(&mut input, bytes, options, None)?;
+                let reader = table_reader(text, options, separator, header_line);
+                table = Table::survey(reader, options, true, self.doubts)?;
+            }
+            let has_decimal_comma = table.numbers.has_decimal_comma;
             let piece = Piece::Plain(
                 ImportForm::Table { has_decimal_comma },
                 table.typed_columns(),
@@ -149,6 +158,9 @@ impl FileReader<'_> {
                 is_plain_xml,
             },
             InputFormat::Jsonl => Piece::Plain(ImportForm::Lines, Vec::new()),
+            InputFormat::Env | InputFormat::Properties => {
+                Piece::Plain(ImportForm::Settings, Vec::new())
+            }
             _ => Piece::Plain(ImportForm::Document, Vec::new()),
         };
         let mut cutter = Cutter::new(self.to_writer, piece);

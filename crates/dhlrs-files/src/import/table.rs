@@ -4,6 +4,7 @@ use std::io::Read;
 
 use dhlrs_bag::formats::{CsvReader, FormatError, FormatErrorKind as Kind, Item};
 use dhlrs_bag::{Label, Row, Text, Value};
+use dhlrs_document::is_grouped;
 
 use super::ImportOptions;
 use super::cell::{self, DETECTED, EXACT, Numbers};
@@ -20,7 +21,8 @@ const WITH_COMMAS: Numbers = Numbers {
 /// The columns of a table that has been read once.
 pub(super) struct Table {
     columns: Vec<Column>,
-    numbers: Numbers,
+    pub(super) numbers: Numbers,
+    has_semicolons: bool,
 }
 
 struct Record {
@@ -39,6 +41,17 @@ struct Column {
     grouped: Option<(u64, String)>,
     /// Whether this column contains a point that cannot be a thousands separator.
     has_fraction: bool,
+    commas: Commas,
+}
+
+/// The evidence that a column has numbers with a decimal comma.
+enum Commas {
+    /// No cell so far has a separator.
+    Absent,
+    /// The line and text of the first cell with a separator, and whether a comma of the column cannot group thousands.
+    Possible(u64, String, bool),
+    /// A cell is not such a number.
+    RuledOut,
 }
 
 /// The source of a column's type.
@@ -62,8 +75,6 @@ struct Misfits {
     others: u64,
     /// Whether one of the latter is not a numeral with a comma.
     has_word: bool,
-    /// Whether a cell is not a number with a decimal comma.
-    rules_out_commas: bool,
 }
 
 impl Table {
@@ -71,11 +82,10 @@ impl Table {
     pub(super) fn survey(
         mut reader: CsvReader<impl Read>,
         options: &ImportOptions,
+        has_decimal_comma: bool,
         doubts: &mut Doubts,
     ) -> Result<Self, FormatError> {
-        let numbers = Numbers {
-            has_decimal_comma: options.decimal_comma,
-        };
+        let numbers = Numbers { has_decimal_comma };
         let (mut outline, mut odd_rows) = (Outline::default(), OddRows::default());
         let mut next = record(&mut reader);
         if let Some(Err(cause)) = next.take_if(|first| first.as_ref().is_err_and(is_fatal)) {
@@ -100,9 +110,27 @@ impl Table {
             next = record(&mut reader);
         }
         odd_rows.finish(doubts);
-        let table = Self { columns, numbers };
+        let has_semicolons = reader.separator() == Some(b';');
+        let table = Self {
+            columns,
+            numbers,
+            has_semicolons,
+        };
         table.describe(doubts);
         Ok(table)
+    }
+
+    /// Whether a table that was read with decimal points has decimal commas, as spreadsheets save it with semicolons.
+    pub(super) fn needs_commas(&self) -> bool {
+        let has_comma = |column: &Column| matches!(column.commas, Commas::Possible(_, _, true));
+        let has_point = |column: &Column| {
+            column.has_fraction
+                && matches!(column.wanted(), ColumnType::Float | ColumnType::Decimal)
+        };
+        self.has_semicolons
+            && !self.numbers.has_decimal_comma
+            && self.columns.iter().any(has_comma)
+            && !self.columns.iter().any(has_point)
     }
 
     /// Returns the columns whose types take precedence over the stored types.
@@ -143,11 +171,21 @@ impl Table {
         let mut detected = Vec::new();
         for column in &self.columns {
             let wanted = column.wanted();
-            match &column.choice {
-                Choice::Detected(misfits) if wanted == ColumnType::Text => {
-                    misfits.describe(&column.name, doubts)
+            match (&column.choice, &column.commas) {
+                (_, Commas::Possible(line, cell, _)) if wanted == ColumnType::Text => {
+                    let kind = if self.numbers.has_decimal_comma {
+                        DoubtKind::MixedColumn
+                    } else {
+                        DoubtKind::DecimalComma
+                    };
+                    doubts.add(kind, || stays_text(&column.name, cell, *line));
                 }
-                Choice::Detected(_) => detected.push(format!("{}={}", column.name, wanted.name())),
+                (Choice::Detected(misfits), _) if wanted == ColumnType::Text => {
+                    misfits.describe(&column.name, doubts);
+                }
+                (Choice::Detected(_), _) => {
+                    detected.push(format!("{}={}", column.name, wanted.name()))
+                }
                 _ => {}
             }
             if let Some((line, cell)) = &column.grouped
@@ -187,7 +225,8 @@ impl Column {
                 None => (Choice::Exact, EXACT.to_vec()),
             };
             // As numbers, the keys 1.10 and 1.1 would be equal.
-            if named.is_none() && options.key.as_deref() == Some(name.as_str()) {
+            let is_key = options.key.as_deref() == Some(name.as_str());
+            if named.is_none() && is_key {
                 types.retain(|own| !matches!(own, ColumnType::Float | ColumnType::Decimal));
             }
             Self {
@@ -199,6 +238,11 @@ impl Column {
                 has_cells: named.is_some(),
                 grouped: None,
                 has_fraction: false,
+                commas: if is_key || named.is_some() {
+                    Commas::RuledOut
+                } else {
+                    Commas::Absent
+                },
             }
         };
         Ok(names.into_iter().zip(named).map(column).collect())
@@ -223,6 +267,7 @@ impl Column {
             _ => drop(self.value(cell, line, numbers, &mut Doubts::default())?),
         }
         self.has_cells = true;
+        self.commas.add(cell, line);
         if !cell.contains('.') {
             return Ok(());
         }
@@ -274,8 +319,6 @@ impl Column {
 
 impl Misfits {
     fn add(&mut self, cell: &str, line: u64, numbers: Numbers) {
-        self.rules_out_commas =
-            self.rules_out_commas || !WITH_COMMAS.is_plainly(cell, ColumnType::Float);
         if DETECTED
             .into_iter()
             .any(|own| numbers.is_plainly(cell, own))
@@ -289,17 +332,33 @@ impl Misfits {
     }
 
     fn describe(&self, name: &str, doubts: &mut Doubts) {
-        let Some((line, cell)) = &self.first else {
-            return;
-        };
-        let (name, cell) = (shown(name), shown(cell));
-        let message = || format!("the column {name} stays text because of {cell} on line {line}");
-        if !self.rules_out_commas {
-            doubts.add(DoubtKind::DecimalComma, message);
-        } else if self.fitting >= self.others || self.fitting > 0 && !self.has_word {
-            doubts.add(DoubtKind::MixedColumn, message);
+        if let Some((line, cell)) = &self.first
+            && (self.fitting >= self.others || self.fitting > 0 && !self.has_word)
+        {
+            doubts.add(DoubtKind::MixedColumn, || stays_text(name, cell, *line));
         }
     }
+}
+
+impl Commas {
+    fn add(&mut self, cell: &str, line: u64) {
+        let is_clear = || cell.contains(',') && (cell.contains('.') || !is_grouped(cell, ','));
+        match self {
+            Self::RuledOut => {}
+            _ if cell.bytes().all(|byte| byte.is_ascii_digit()) => {}
+            _ if !WITH_COMMAS.is_plainly(cell, ColumnType::Float) => *self = Self::RuledOut,
+            _ if !cell.contains([',', '.']) => {}
+            Self::Absent => *self = Self::Possible(line, cell.to_owned(), is_clear()),
+            Self::Possible(_, _, was_clear) => *was_clear |= is_clear(),
+        }
+    }
+}
+
+fn stays_text(name: &str, cell: &str, line: u64) -> String {
+    let (name, cell) = (shown(name), shown(cell));
+    format!(
+        "the column {name} stays text because of {cell} on line {line}, unless it has a stored type"
+    )
 }
 
 fn record(reader: &mut CsvReader<impl Read>) -> Option<Result<Record, FormatError>> {

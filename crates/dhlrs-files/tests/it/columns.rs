@@ -1,7 +1,7 @@
 //! The types of the columns of a table, and the spaces around its cells.
 
 use dhlrs_bag::Value;
-use dhlrs_files::{ColumnType, Import, OutputFormat};
+use dhlrs_files::{ColumnType, FileErrorKind, Import, OutputFormat};
 use dhlrs_node::StoreHandle;
 use serde_json::json;
 
@@ -125,4 +125,160 @@ async fn an_import_refuses_a_path_with_two_readings() {
         assert!(error.contains("two readings"), "{error}");
     }
     assert_eq!(shown(&store, "").await, json!({"d": {"1.10": 1}}));
+}
+
+#[tokio::test]
+async fn a_cell_takes_the_stored_type_in_each_clear_spelling() {
+    let (_node, [store, _]) = both_kinds().await;
+    for (stored, cell, wanted) in [
+        (json!(1.5), "2,5", json!(2.5)),
+        (json!(1.5), "1.250,5", json!(1250.5)),
+        (json!(1.5), "0,125", json!(0.125)),
+        (json!(1.5), "1.125", json!(1.125)),
+        (json!(1.5), "1.50", json!(1.5)),
+        (json!(1.5), "1E3", json!(1000.0)),
+        (json!(1), " 7 ", json!(7)),
+        (json!(1), "12.0", json!(12)),
+        (json!("x"), "2,5", json!("2,5")),
+    ] {
+        let records = json!({"a": {"v": stored}, "b": {"v": null}, "c": {"w": 0}});
+        store.set_from("t", &records).await.unwrap();
+        let rows = ["a", "b", "c", "d"].map(|key| format!("{key},\"{cell}\"\n"));
+        let file = format!("label,v\n{}", rows.concat());
+        read(table(&store).key("label"), file).await;
+        for (key, record) in shown(&store, "t").await.as_object().unwrap() {
+            assert_eq!(record["v"], wanted, "{cell} in {key}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_unclear_spelling_of_the_stored_type_is_refused() {
+    let (_node, [store, _]) = both_kinds().await;
+    for (stored, cell) in [
+        (json!(1.5), "1,250"),
+        (json!(1.5), "2.5 kg"),
+        (json!(1), "1.250"),
+        (json!(1), "+49"),
+        (json!(1), "1.23457E+15"),
+        (json!(true), "yes"),
+    ] {
+        let records = json!({"a": {"v": stored}});
+        store.set_from("t", &records).await.unwrap();
+        for (import, file) in [
+            (
+                table(&store).key("label"),
+                format!("label,v\na,\"{cell}\"\n"),
+            ),
+            (
+                table(&store).key("label").replace(),
+                format!("label,v\nb,\"{cell}\"\n"),
+            ),
+            (Import::new(&store, "t.a"), format!("<a><v>{cell}</v></a>")),
+            (
+                Import::new(&store, "t.a").file_name(".env"),
+                format!("v={cell}\n"),
+            ),
+        ] {
+            let error = import.read(std::io::Cursor::new(file)).await.unwrap_err();
+            assert_eq!(error.kind(), FileErrorKind::OtherData, "{error}");
+            assert!(error.to_string().contains(cell), "{error}");
+        }
+        assert_eq!(shown(&store, "t").await, records);
+    }
+}
+
+#[tokio::test]
+async fn settings_keep_the_stored_types() {
+    let (_node, [store, _]) = both_kinds().await;
+    let stored = json!({"port": 80, "on": true, "zip": "1"});
+    store.set_from("t", &stored).await.unwrap();
+    let file = "port=81\non=false\nzip=2\nnew=3\n";
+    read(Import::new(&store, "t").file_name(".env"), file).await;
+    let wanted = json!({"port": 81, "on": false, "zip": "2", "new": "3"});
+    assert_eq!(shown(&store, "t").await, wanted);
+}
+
+#[tokio::test]
+async fn a_table_with_semicolons_has_decimal_commas_unless_that_is_ambiguous() {
+    let (_node, [store, _]) = both_kinds().await;
+    for (file, wanted, notes) in [
+        ("v;w\n2,5;a\n3;b\n", "decimal", 0),
+        ("v;w\n1,250;2,5\n", "decimal", 0),
+        ("v;w\n1,250;a\n", "text", 1),
+        ("v;w\n2,5;2.5\n", "text", 1),
+        ("v,w\n\"2,5\",a\n", "text", 1),
+    ] {
+        assert_eq!(read(table(&store), file).await.notes.len(), notes, "{file}");
+        assert_eq!(type_of(&store, "t.0.v").await, wanted, "{file}");
+        let before = shown(&store, "t").await;
+        read(table(&store), file).await;
+        assert_eq!(shown(&store, "t").await, before);
+        store.remove("t").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn any_stored_record_gives_a_column_its_place_and_type() {
+    let (_node, stores) = both_kinds().await;
+    let mut records = Vec::from_iter((0..200).map(|id| json!({"id": id})));
+    records.push(json!({"id": 200, "place": {"lat": 1.5}, "on": true}));
+    for store in &stores {
+        store.set_from("t", &records).await.unwrap();
+        let file = "id,place.lat,on\n0,2.5,TRUE\n201,3.5,FALSE\n";
+        read(table(store).key("id"), file).await;
+        let list = shown(store, "t").await;
+        assert_eq!(list[0], json!({"id": 0, "place": {"lat": 2.5}, "on": true}));
+        assert_eq!(
+            list[201],
+            json!({"id": 201, "place": {"lat": 3.5}, "on": false})
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_nested_column_extends_a_list_and_replaces_a_null() {
+    let (_node, stores) = both_kinds().await;
+    let stored = json!({
+        "a": {"at": {"lat": 1}, "lines": [{"n": 1}]},
+        "b": {"at": null, "lines": []},
+        "c": {"at": "home"},
+    });
+    let file = "label,at.lat,at,lines.0.n,lines,lines.10.n,lines.2.n\n\
+                a,1,,1,,3,2\nb,2,,4,[],,\nd,3,,,[],,\n";
+    let wanted = json!({
+        "a": {"at": {"lat": 1}, "lines": [{"n": 1}, {"n": 2}, {"n": 3}]},
+        "b": {"at": {"lat": 2}, "lines": [{"n": 4}]},
+        "c": {"at": "home"},
+        "d": {"at": {"lat": 3}, "lines": []},
+    });
+    for store in &stores {
+        store.set_from("t", &stored).await.unwrap();
+        read(table(store).key("label"), file).await;
+        assert_eq!(shown(store, "t").await, wanted);
+        for file in ["label,at.lat\nc,1\n", "label,at,at.lat\ne,home,1\n"] {
+            let error = table(store).key("label").read(file.as_bytes()).await;
+            assert_eq!(error.unwrap_err().kind(), FileErrorKind::OtherData);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_new_row_among_plain_values_is_a_plain_value() {
+    let (_node, [store, _]) = both_kinds().await;
+    store.set_from("t", &json!({"a": 1.5})).await.unwrap();
+    read(table(&store).key("label"), "label,value\nb,2.5\n").await;
+    assert_eq!(shown(&store, "t").await, json!({"a": 1.5, "b": 2.5}));
+}
+
+#[tokio::test]
+async fn only_a_replacement_changes_the_case_of_a_column() {
+    let (_node, [store, _]) = both_kinds().await;
+    read(table(&store).key("id"), "id,level\na,1\n").await;
+    let file = "id,Level\na,2\n";
+    let error = table(&store).key("id").read(file.as_bytes()).await;
+    assert!(error.unwrap_err().to_string().contains("`level`"));
+    read(table(&store).key("id").replace(), file).await;
+    let wanted = json!({"a": {"id": "a", "Level": 2}});
+    assert_eq!(shown(&store, "t").await, wanted);
 }

@@ -4,7 +4,7 @@ use std::{fmt, io};
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use dhlrs_bag::formats::{FormatError, FormatErrorKind};
+use dhlrs_bag::formats::{FormatError, FormatErrorKind, ReadSetting};
 use dhlrs_files::{FileError, FileErrorKind};
 use dhlrs_node_core::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
@@ -170,10 +170,15 @@ impl From<FileError> for Failure {
                 ..cause.clone().into()
             };
         }
+        let cause = std::error::Error::source(&error).and_then(|cause| cause.downcast_ref());
+        let is_encoding = cause.and_then(FormatError::setting) == Some(ReadSetting::Encoding);
         match error.kind() {
             Kind::Format(FormatErrorKind::TooLarge | FormatErrorKind::TooManyNodes)
             | Kind::TooLargeToCompare
             | Kind::TableTooLarge => Self::refused(RefusalKind::TooLarge, error),
+            Kind::Format(_) if is_encoding => {
+                Self::bad_input(error).hint("save the file in UTF-8, which Excel calls CSV UTF-8")
+            }
             Kind::Format(_) | Kind::Unfit => Self::bad_input(error),
             Kind::OtherData | Kind::BagOverValue | Kind::ImportOverruled => {
                 Self::refused(RefusalKind::Exists, error)

@@ -89,6 +89,8 @@ async fn bad_files_and_options_are_refused_and_write_nothing() {
         assert_eq!(refused.status, status, "{request}: {refused:?}");
     }
     let import = format!("POST {PEOPLE}?import&name=a.csv");
+    let utf16 = world.ask(&import, "i\0d\0\n\0").await;
+    assert!(utf16.body.contains("save the file in UTF-8"), "{utf16:?}");
     let large = world
         .ask_with(&import, &["Content-Length: 40000000"], "")
         .await;
