@@ -309,7 +309,7 @@ export class DocumentStore {
    * @type {(path: Path, value: unknown, options?: WriteOptions & { list?: boolean, keyed?: boolean }) => Promise<Written & { label: string, path: string }>}
    */
   async append(path, value, { list, keyed, ...options } = {}) {
-    return this._write(this._url(path), { method: "POST", query: { list, keyed }, body: formatDocument(value) }, options);
+    return this._write(this._url(path), { method: "POST", query: { list, keyed }, body: formatDocument(value) }, options, { op: "append" });
   }
 
   /**
@@ -367,7 +367,7 @@ export class DocumentStore {
     const calledAtMs = Date.now();
     const caller = this.#caller();
     const read = () => this.#order.inSlot(signal, () => this.#read(path, { signal, calledAtMs, caller, isInTurn: true }));
-    return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
+    const written = this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
       const turn = new UpdateTurn(pathOf(path), leave);
       for (let attempt = 1; ; attempt++) {
         const before = await read();
@@ -385,6 +385,8 @@ export class DocumentStore {
         await backOff(attempt - 1, UPDATE_BACKOFF, signal);
       }
     });
+    this.#tellViews({ path: pathOf(path) }, written);
+    return written;
   }
 
   /**
@@ -508,7 +510,7 @@ export class DocumentStore {
   async removeWhere(pattern, { signal, ...choice }) {
     if (!choice.where) throw new TypeError("`removeWhere` needs the option `where`");
     const query = { ...choice, args: formatDocument(choice.args ?? {}) };
-    const { json } = await this.#send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }]);
+    const { json } = await this.#send(this._url(pattern), { method: "DELETE", query, signal }, [{ op: "remove", path: pattern }]);
     warnOfQueryNotes(pattern, json);
     return json;
   }
@@ -574,7 +576,7 @@ export class DocumentStore {
    * @param {string} url The result of `_url`.
    * @param {Request} request
    * @param {WriteOptions} [options]
-   * @param {Pick<Target, "op" | "to">} [target] For an add, a move or a removal.
+   * @param {Pick<Target, "op" | "to" | "isShown">} [target]
    */
   async _write(url, request, options, target) {
     const path = pathOfSegments(url.slice(this.#tree.length + 1));
@@ -610,7 +612,18 @@ export class DocumentStore {
     const send = () => this.#nodes.json(url, { calledAtMs, caller, ...request });
     const answer = this.#order.inTurn(this.#tree, attributed(targets), request.signal, () => this.#order.inSlot(request.signal, send));
     delayRelease(request.query?.lock, answer);
+    for (const { op = "", path, to, isShown } of targets) {
+      if (isShown || ["add", "append", "check"].includes(op)) continue;
+      const written = answer.then(({ json }) => ({ revision: `${json.incarnation}/${json.revision}` }));
+      this.#tellViews({ op, path: pathOf(path) }, written);
+      if (to) this.#tellViews({ path: pathOf(to) }, written);
+    }
     return answer;
+  }
+
+  /** @type {(edit: Edit | import("./edits.js").UnknownEdit, written: Promise<{ revision: string }>) => void} */
+  #tellViews(edit, written) {
+    this.#own.add({ written, userChanges: this.#nodes.user?.changes, ...edit });
   }
 
   /**
@@ -619,13 +632,14 @@ export class DocumentStore {
    * @type {(op: Edit["op"], path: Path, request: Request & { body?: string }, options?: WriteOptions, shown?: string) => Promise<Written>}
    */
   #edit(op, path, request, options, shown = request.body) {
-    const written = this._write(this._url(path), request, options, { op });
-    if (typeof options?.if !== "string") {
+    const isShown = typeof options?.if !== "string";
+    const written = this._write(this._url(path), request, options, { op, isShown });
+    if (isShown) {
       /** @type {unknown} */
       let value;
       // Until the answer arrives, a view shows the time of this device.
       const predicted = () => (shown ?? "null").replaceAll(formatValue(SERVER_TIME), () => formatValue(new Date()));
-      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(predicted()))), written, userChanges: this.#nodes.user?.changes });
+      this.#tellViews({ op, path: pathOf(path), value: () => (value ??= decode(this.#nodes.parse(predicted()))) }, written);
     }
     return written;
   }

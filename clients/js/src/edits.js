@@ -3,6 +3,23 @@
 import { labelsOf, stepsOf, syntaxOf } from "./paths.js";
 
 /** @typedef {{ op: "set" | "patch" | "remove", path: string, value: () => any }} Edit */
+/** @typedef {{ op?: string, path: string, value?: undefined }} UnknownEdit A write whose effect only the store knows. */
+
+const POSITION = /^#?(\d+)$/;
+
+/**
+ * Whether a path has a position in a list whose items an earlier write may have shifted unseen.
+ *
+ * @type {(path: string, earlier: Edit | UnknownEdit) => boolean}
+ */
+export function isShifted(path, earlier) {
+  const leavesList = earlier.op === "remove" || earlier.op === "move";
+  if (earlier.value && !leavesList) return false;
+  const steps = stepsOf(path);
+  const around = stepsOf(earlier.path).slice(0, leavesList ? -1 : undefined);
+  const below = steps.slice(around.length, leavesList ? around.length + 1 : undefined);
+  return below.some((step) => POSITION.test(step)) && around.every((step, at) => [steps[at], "*"].includes(step) || POSITION.test(step) || POSITION.test(steps[at]));
+}
 
 /**
  * The document at `path` after an edit. `undefined`: the edit removes it.
@@ -60,7 +77,7 @@ function withMembers(document, members) {
 
 /** @type {(parent: any, step: string) => string | undefined} `undefined`: only the store knows the child. */
 function keyOf(parent, step) {
-  if (Array.isArray(parent)) return /^#?(\d+)$/.exec(step)?.[1];
+  if (Array.isArray(parent)) return POSITION.exec(step)?.[1];
   return step.startsWith("#") ? undefined : labelsOf(step)[0];
 }
 

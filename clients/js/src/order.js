@@ -13,7 +13,7 @@ const WRITES_MAX = 64;
 /** Without TLS or a socket, a browser has six connections to a host. This leaves one to the stream, and one to reads and renewals. */
 const PAGE_WRITES_MAX = 4;
 
-/** @typedef {{ op?: string, path: Path, to?: Path, if?: unknown, readsFirst?: boolean }} Target A write, or a step of a transaction. */
+/** @typedef {{ op?: string, path: Path, to?: Path, if?: unknown, readsFirst?: boolean, isShown?: boolean }} Target A write, or a step of a transaction. */
 
 /**
  * `numbered` and `named` are the claims of writes below a bag. They differ because a number can reach a named item of a list.

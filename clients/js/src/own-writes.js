@@ -1,11 +1,11 @@
 // The unanswered writes of one connection to one store, for its views.
 
-/** @import { Edit } from "./edits.js" */
+/** @import { Edit, UnknownEdit } from "./edits.js" */
 
 /**
  * `userChanges` is the count of the changes of the present user before the call.
  *
- * @typedef {Edit & { written: Promise<import("./writes.js").Written>, userChanges?: number }} OwnWrite
+ * @typedef {(Edit | UnknownEdit) & { written: Promise<{ revision: string }>, userChanges?: number }} OwnWrite
  */
 
 /** @type {WeakMap<object, Map<string, OwnWrites>>} */

@@ -1,10 +1,11 @@
 // A followed value for a page: the last state of the stream, with the own writes that it does not contain yet.
 
 import { formatDocument } from "./documents.js";
-import { edited } from "./edits.js";
+import { edited, isShifted } from "./edits.js";
 import { isSame } from "./patches.js";
 import { scopeOf } from "./paths.js";
 
+/** @import { Edit } from "./edits.js" */
 /** @import { OwnWrite, OwnWrites } from "./own-writes.js" */
 /** @import { State } from "./patches.js" */
 /** @import { Found } from "./queries.js" */
@@ -128,7 +129,10 @@ export class View {
   #take(write) {
     if (write.userChanges !== this.#user?.changes) return;
     const { labels } = scopeOf(write.path);
-    if (scopeOf(this.#path).labels.some((label, at) => at < labels.length && label !== labels[at])) return;
+    if (scopeOf(this.#path).labels.some((label, at) => at < labels.length && label !== labels[at])) {
+      if (!isShifted(this.#path, write)) return;
+      write = { ...write, value: undefined };
+    }
     const [oldest] = this.#writes.set(write, undefined).keys();
     if (this.#writes.size > SHOWN_WRITES_MAX) this.#writes.delete(oldest);
     write.written.then(({ revision }) => this.#acknowledge(write, revision), () => this.#writes.has(write) && this.#drop([write]));
@@ -153,7 +157,7 @@ export class View {
       if (globalThis.document?.hidden || state.error) {
         this.#state = { error: state.error, value: this.#edited(state.value, left) };
         this.#drop(left);
-      } else if (left.length > 0 && (await this.#isCurrent(state.value)) && state === this.#state) {
+      } else if (!left.some((write) => write.value) || ((await this.#isCurrent(state.value)) && state === this.#state)) {
         this.#drop(left);
       }
       this.#echoTimer = undefined;
@@ -180,10 +184,17 @@ export class View {
   /** @type {(value: any, writes: Iterable<OwnWrite>) => any} */
   #edited(value, writes) {
     for (const write of writes) {
+      const isWhole = write.op === "set" && write.path === this.#path;
+      if (!write.value || (!isWhole && this.#followsShift(write))) continue;
       if (this.#source.isQuery) value &&= editedRows(value, write);
-      else if (value !== undefined || (write.op === "set" && write.path === this.#path)) value = edited(value, this.#path, write) ?? null;
+      else if (value !== undefined || isWhole) value = edited(value, this.#path, write) ?? null;
     }
     return value;
+  }
+
+  /** @type {(write: OwnWrite) => boolean} Whether a position of the write may select another item in the store than in the state. */
+  #followsShift(write) {
+    return [...this.#writes.keys()].find((earlier) => earlier === write || isShifted(write.path, earlier)) !== write;
   }
 
   /** @param {unknown} value */
@@ -206,7 +217,7 @@ export class View {
   }
 }
 
-/** @type {(found: Found, write: OwnWrite) => Found} */
+/** @type {(found: Found, write: Edit) => Found} */
 function editedRows(found, write) {
   const rows = found.rows.map((row) => {
     const value = edited(row.value, row.path, write);

@@ -47,6 +47,32 @@ test("a view shows at once the value that a write gives the store", { timeout: 6
   await until(views[0], (value) => isDeepStrictEqual(value, { tom: 1 }));
 });
 
+test("a view shows an edit at a position on no other item than the store edits", { timeout: 60_000 }, async (t) => {
+  const store = connect(node.url).store("main");
+  for (const [edited, shift] of [
+    ["a", (list) => store.insert(list, { id: "new" }, { at: 0 })],
+    ["c", (list) => store.remove(`${list}.0`)],
+    ["c", (list) => store.move(`${list}.#0`, { at: 2 })],
+    ["c", (list) => store.removeWhere(`${list}.*`, { where: 'id == "a"' })],
+    ["c", (list) => store.update(list, (items) => items.slice(1))],
+    ["a", (list) => store.transaction([{ op: "insert", path: list, value: { id: "new" }, at: 0 }])],
+  ]) {
+    for (const isAwaited of [false, true]) {
+      const { path: list } = await store.append("shifted", [{ id: "a" }, { id: "b" }, { id: "c" }], { keyed: true });
+      const views = [store.view(list), store.view(`${list}.1`)];
+      const done = new Set();
+      const note = (view) => [view.getSnapshot()].flat().forEach((item) => item?.done && done.add(item.id));
+      for (const view of views) t.after(view.subscribe(() => note(view)));
+      await Promise.all(views.map((view) => until(view, (value) => value !== undefined)));
+      const shifted = shift(list);
+      if (isAwaited) await shifted;
+      await Promise.all([shifted, store.set(`${list}.1.done`, true)]);
+      await until(views[1], (item) => item.done);
+      assert.deepEqual([...done], [edited], String(shift));
+    }
+  }
+});
+
 test("a view shows a timestamp for the server's time, before and after the answer", { timeout: 60_000 }, async (t) => {
   const store = connect(node.url).store("main");
   const view = store.view("note");
