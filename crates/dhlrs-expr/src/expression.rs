@@ -330,7 +330,7 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
                 let operands = [(a, &own), (item, &other)];
                 note_if_mixed(operands, scope);
                 scope.observe(Operation::Comparison(Comparison::Equal, operands));
-                equal(&own, &other)
+                is_equal(&own, &other, [a, item])
             });
         }
         let list = b.value(scope);
@@ -341,7 +341,7 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             if index == 0 || matches!(a, Expression::Number(_)) {
                 own = a.as_type_of(item, scope);
             }
-            equal(&own, item)
+            is_equal(&own, item, [b])
         });
         if !is_found {
             scope.observe(Operation::Absence((a, &own), (b, &list)));
@@ -423,15 +423,11 @@ fn note_if_mixed(sides: [(&Expression, &Value); 2], scope: &impl Scope) {
     }
 }
 
-// Evaluates `==`. As a special case, `x == null` tests whether `x` is Null.
+// Two Nulls are equal only if one of them is a constant, as in `x == null` and `x in [1, null]`.
 #[inline]
-fn is_equal(a: &Value, b: &Value, sides: &[Expression; 2]) -> bool {
-    match sides {
-        [Expression::Value(Value::Null), _] | [_, Expression::Value(Value::Null)] => {
-            a.is_null() && b.is_null()
-        }
-        _ => equal(a, b),
-    }
+fn is_equal<'a>(a: &Value, b: &Value, sides: impl IntoIterator<Item = &'a Expression>) -> bool {
+    let is_constant = |side: &Expression| matches!(side, Expression::Value(_));
+    equal(a, b) || a.is_null() && b.is_null() && sides.into_iter().any(is_constant)
 }
 
 impl Fractional {

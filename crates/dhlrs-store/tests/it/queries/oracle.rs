@@ -206,8 +206,8 @@ impl Test {
             Self::In(at, items, is_written) => {
                 let own = field(record, *at);
                 let equals = |item: &Value| {
-                    if *is_written {
-                        return !item.is_null() && holds(own, "==", item);
+                    if *is_written || item.is_null() {
+                        return holds(own, "==", item);
                     }
                     let other = ranked(item);
                     own.2.is_some() && (own.1, own.2) == (other.1, other.2)
