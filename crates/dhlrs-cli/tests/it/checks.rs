@@ -114,7 +114,7 @@ fn members_with_different_checks_are_a_problem() {
 }
 
 #[test]
-fn at_each_member_only_a_key_for_the_whole_store_can_expire_a_required_field() {
+fn at_each_member_no_key_can_expire_a_required_field() {
     let site = Site::new();
     let line = |name: &str, scope: &str| {
         let key = site.world.dhlrs(&["key", "--identity", name]).ok();
@@ -145,8 +145,9 @@ fn at_each_member_only_a_key_for_the_whole_store_can_expire_a_required_field() {
             &["set", "//shop/stock.tea.count", "2", "--identity", "guest"],
         )
         .ok();
-        says(&set("guest"), 3, &["cannot have this TTL"]);
-        set("owner").ok();
+        for key in ["guest", "owner"] {
+            says(&set(key), 3, &["cannot have this TTL"]);
+        }
     }
 }
 

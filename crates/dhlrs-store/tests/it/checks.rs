@@ -174,7 +174,7 @@ fn old_fixes_a_field_that_is_missing_or_nested() {
 }
 
 #[test]
-fn only_a_check_with_removed_forbids_a_removal_and_expiry_always_passes() {
+fn only_a_check_with_removed_forbids_a_removal_and_no_required_field_expires() {
     let mut bench = checked(&[
         ("orders.*", r#"not $removed or status == "done""#),
         ("orders.*", "status != null"),
@@ -190,25 +190,21 @@ fn only_a_check_with_removed_forbids_a_removal_and_expiry_always_passes() {
         refuses(&mut bench, vec![edit], "the removal of orders.a fails");
     }
     bench.remove("orders.b");
-    for (at, problems) in [
-        ("orders.a.status", &["records_failing"][..]),
-        ("orders.a", &[]),
-    ] {
+    for (at, expires) in [("orders.a.status", false), ("orders.a", true)] {
         let ttl = Some(Ttl {
             ms: 10,
             is_held: false,
         });
-        bench.write_with(
-            local(),
-            intent([0; 16], 0, Vec::new()),
-            vec![Extra::Expire {
-                path: path(at),
-                ttl,
-            }],
-        );
+        let path = path(at);
+        let extras = vec![Extra::Expire {
+            path: path.clone(),
+            ttl,
+        }];
+        let written = send(&mut bench, Vec::new(), |intent| intent.extras = extras);
+        assert_eq!(written.is_ok(), expires);
         bench.pass_ms(20_000);
-        assert!(bench.store.published().node(&path(at)).is_none());
-        assert_eq!(bench.problems(), problems);
+        assert_eq!(bench.store.published().node(&path).is_none(), expires);
+        assert!(bench.problems().is_empty());
     }
 }
 

@@ -1,5 +1,5 @@
-//! Expiry always passes. So a caller with scopes may set only a deadline whose expiry would pass now. For a
-//! check with `$user`, this applies to every caller.
+//! Expiry always passes, so a write may set only a deadline whose expiry would pass now. A writer of the whole store is
+//! exempt from the checks that use `$old`, `$removed` or `now` without `$user`, so that it can limit the life of a log.
 
 use dhlrs_bag::{Bag, Op, Tree};
 use dhlrs_wire::{Refusal, RefusalCause};
@@ -19,6 +19,7 @@ pub(super) fn test(
 ) -> Result<(), Refusal> {
     let applies = |check: &&Check| {
         state.checks.writer == CheckedWriter::Scoped
+            || !check.formula.tests_writes()
             || occasion.user.is_some() && check.formula.tests_user()
     };
     let checks = state.checks.list.iter().filter(applies);
