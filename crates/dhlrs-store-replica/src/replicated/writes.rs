@@ -91,6 +91,17 @@ impl Replicated {
             caller_bytes,
             saved_behind,
         } = planner.plan(&self.replica, cx.state)?;
+        // After a Clear, a concurrent increment would bring back all earlier increments of its writer.
+        if let Some(bag) = replacements.cleared_shares.first()
+            && planner.intent.is_of_caller()
+            && !WriteFault::BagCleared.is_planted()
+        {
+            let message = format!(
+                "cannot replace `{bag}`, which has counters or merged values: the difference exceeds a limit or the \
+                 grant, or shifts numbered items. Write its fields one by one, or remove it first"
+            );
+            return Err(Refusal::new(RefusalKind::TooLarge, message));
+        }
         if let Some(feed) = saved_behind {
             let mut recorder = self.recorder(cx, now);
             recorder.save_as_drafts(feed, transactions, planner.room)?;

@@ -3,7 +3,7 @@
 use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, Value};
 use dhlrs_feed::{Capability, Operations};
 use dhlrs_store::{Forward, content_from_json};
-use dhlrs_wire::{Extra, Request};
+use dhlrs_wire::{Extra, RefusalKind, Request};
 use proptest::prelude::*;
 
 use crate::bench::{Bench, config, intent, local, path, resolvers, set};
@@ -139,7 +139,7 @@ fn a_saved_record_drops_the_value_that_it_hides() {
 }
 
 #[test]
-fn a_difference_beyond_the_grant_clears_the_bag_with_a_warning() {
+fn a_difference_beyond_the_grant_is_refused_over_a_counter() {
     let mut mesh = with_van(Mesh::with_root(2, None));
     let operations = Operations::CREATE
         .and(Operations::WRITE)
@@ -152,13 +152,15 @@ fn a_difference_beyond_the_grant_clears_the_bag_with_a_warning() {
         },
     );
     mesh.meet(&[0, 1]);
-    mesh.nodes[1].set("van", json(r#"{"trips":40}"#));
-    assert_eq!(warnings_with(&mut mesh.nodes[1], "van was cleared"), 1);
-    assert_all_show(&mut mesh, r#"{"van":{"trips":40}}"#);
+    mesh.nodes[0].add("van.trips", 3).unwrap();
+    let save = set("van", json(r#"{"trips":40}"#));
+    let refusal = mesh.nodes[1].write(vec![save]).unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::TooLarge);
+    assert_all_show(&mut mesh, r#"{"van":{"driver":"a","fuel":9,"trips":43}}"#);
 }
 
 #[test]
-fn differences_beyond_a_transaction_clear_their_bags() {
+fn differences_beyond_a_transaction_clear_only_bags_without_counters() {
     for (bags, fields) in [(&["a"][..], 25_000), (&["a", "b"], 15_000)] {
         let mut node = Mesh::of(1).nodes.remove(0);
         for bag in bags {
@@ -167,14 +169,12 @@ fn differences_beyond_a_transaction_clear_their_bags() {
             }
         }
         node.add("a.f0", 1).unwrap();
-        node.write(
-            bags.iter()
-                .map(|bag| set(bag, numbered(1, |_| 1)))
-                .collect(),
-        )
-        .unwrap();
+        let saves = Vec::from_iter(bags.iter().map(|bag| set(bag, numbered(1, |_| 1))));
+        let refusal = node.write(saves.clone()).unwrap_err();
+        assert_eq!(refusal.kind(), RefusalKind::TooLarge);
+        node.remove("a.f0");
+        node.write(saves).unwrap();
         assert_eq!(rows(&node).len(), 2 * bags.len());
-        assert_eq!(warnings_with(&mut node, "a was cleared"), 1);
     }
 }
 
@@ -258,18 +258,19 @@ fn a_policy_gives_no_item_of_a_list_the_value_of_another() {
         r#"{"van":"c","top":20}"#,
     ];
     let slower = r#"{"van":"a","top":10}"#;
-    for (saved, top, warnings) in [
-        (&[b][..], "50", 1),
-        (&[b, a], "50", 1),
-        (&[c, a, b], "20", 1),
-        (&[slower, b, c], "90", 0),
+    for (saved, is_accepted) in [
+        (&[b][..], false),
+        (&[b, a], false),
+        (&[c, a, b], false),
+        (&[slower, b, c], true),
     ] {
         let mut node = Mesh::of(1).nodes.remove(0);
         node.bind("list.*.top", "max");
         node.set("list", json(&format!("[{a},{b}]")));
-        node.set("list", json(&format!("[{}]", saved.join(","))));
-        assert_eq!(node.shown("list.0.top").as_deref(), Some(top));
-        assert_eq!(warnings_with(&mut node, "list was cleared"), warnings);
+        let save = set("list", json(&format!("[{}]", saved.join(","))));
+        assert_eq!(node.write(vec![save]).is_ok(), is_accepted);
+        assert_eq!(node.shown("list.0.van").as_deref(), Some("a"));
+        assert_eq!(node.shown("list.0.top").as_deref(), Some("90"));
     }
 }
 
