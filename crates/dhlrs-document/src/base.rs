@@ -4,8 +4,8 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::document::{Document, Members};
-use dhlrs_bag::{Text, Value, longest_rising};
-use dhlrs_path::Path;
+use dhlrs_bag::{Text, Value, longest_rising, marks};
+use dhlrs_path::{Path, Step};
 
 use crate::context::RebaseText;
 use crate::digest::{Digest, digest};
@@ -23,6 +23,30 @@ pub(crate) fn merged(
 ) -> Result<Document, PlanError> {
     let merged = merge(rebase, path.as_str(), Some(base), Some(saved), Some(stored))?;
     Ok(merged.unwrap_or_else(|| saved.clone()))
+}
+
+/// Refuses a save at a position, unless the base identifies the item that is there now. `placed` is `given` by labels.
+pub(crate) fn check_position(
+    given: &Path<'_>,
+    placed: &Path<'_>,
+    base: &Document,
+    stored: impl FnOnce() -> Document,
+) -> Result<(), PlanError> {
+    let position = (given.steps().zip(placed.steps())).position(|(own, label)| {
+        matches!(own, Step::Index(_)) || own != label && own.label().is_some_and(marks::is_number)
+    });
+    let identity = |item: &Document| id(item).unwrap_or_else(|| digest(item));
+    match position {
+        Some(depth) if depth + 1 < given.depth() => {
+            Err(PlanErrorKind::BadPosition.because(format!(
+                "a write with `base` cannot tell whether `{}` is still the item that was read: save the whole item, or \
+                 use the path that a query returns for it",
+                given.head(depth + 1)
+            )))
+        }
+        Some(_) if identity(base) != identity(&stored()) => Err(outdated(given.as_str(), true)),
+        _ => Ok(()),
+    }
 }
 
 pub(crate) fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
@@ -185,7 +209,7 @@ fn items(
     }
     let mut merged = Vec::new();
     for (_, id) in BTreeSet::from_iter(places.into_iter().map(|(id, place)| (place, id))) {
-        let step = format!("#{}", saved.index(id).or(base.index(id)).unwrap_or(0));
+        let step = format!("#{}", stored.index(id).or(base.index(id)).unwrap_or(0));
         let [base, saved, stored] = [base, saved, stored].map(|list| Some(list.by_id.get(id)?.1));
         merged.extend(merge(rebase, &below(path, &step), base, saved, stored)?);
     }

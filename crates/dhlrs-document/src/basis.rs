@@ -65,9 +65,10 @@ impl StoredCopy {
         Self::new(node.path(), Some(content), node.attributes().clone())
     }
 
-    /// Plans a `Set`, an `Update` or a `Save`.
+    /// Plans a `Set`, an `Update` or a `Save`. `given` is the caller's path.
     pub fn plan(
         &self,
+        given: &Path<'_>,
         action: &Action,
         seed: LabelSeed<'_>,
     ) -> Result<Vec<GuardedEdit>, PlanError> {
@@ -78,10 +79,9 @@ impl StoredCopy {
             Action::Save { base, value } => {
                 let stored = self.node().map(Document::of);
                 let stored = stored.ok_or_else(|| base::outdated(self.path.as_str(), false))?;
-                writer.update(
-                    &self.inner,
-                    &base::merged(&self.path, base, value, &stored, &|_, _| None)?,
-                )
+                base::check_position(given, &self.path, base, || stored.clone())?;
+                let merged = base::merged(&self.path, base, value, &stored, &|_, _| None)?;
+                writer.update(&self.inner, &merged)
             }
             _ => Err(invalid("only the store can plan this step")),
         })?;
@@ -198,14 +198,16 @@ impl Basis {
         &self.seen
     }
 
-    /// Returns the old content with the changes that lead from `base` to `value`.
+    /// Returns the old content with the changes that lead from `base` to `value`. `given` is the caller's path.
     pub fn merged(
         &self,
+        given: &Path<'_>,
         base: &Document,
         value: &Document,
         rebase: RebaseText<'_>,
     ) -> Result<Document, PlanError> {
         refuse_in_copy(value)?;
+        base::check_position(given, &self.copy.path, base, || self.seen.clone())?;
         base::merged(&self.copy.path, base, value, &self.seen, rebase)
     }
 

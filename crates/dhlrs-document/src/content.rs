@@ -172,6 +172,7 @@ impl<'a> Writer<'a> {
 
     pub(crate) fn save(
         &mut self,
+        given: &Path<'_>,
         path: &Path<'static>,
         base: &Document,
         value: &Document,
@@ -183,6 +184,8 @@ impl<'a> Writer<'a> {
         }
         let old = self.tree.stored_node(path);
         let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
+        let placed = old.path();
+        base::check_position(given, &placed, base, || Document::of(old))?;
         let of_store = self.style.context;
         // A confirmation writes the unchanged fields too.
         let changed = ChangedFields::new(old, base, value).filter(|_| !of_store.confirms);
@@ -195,7 +198,6 @@ impl<'a> Writer<'a> {
             Some(changed) => (&changed.base, &changed.saved, changed.stored()),
             None => (base, value, Document::of(old)),
         };
-        let placed = by_labels(path, Some(old));
         let merged = base::merged(&placed, base, value, &stored, of_store.rebase_text)?;
         // The merge can form a `$file` from stored data. Only those that the caller has sent are checked for its rights.
         let sent = LazyCell::new(|| files::changed_hashes(Some(base), value));

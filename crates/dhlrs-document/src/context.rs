@@ -19,6 +19,8 @@ pub struct Context<'a> {
     pub is_batch: bool,
     /// Whether plain edits pass unchanged, because their writer has computed them from a tree.
     pub is_literal: bool,
+    /// Whether a `set` may create an item under its label, as a topic or a trigger does that copies another list.
+    pub may_copy: bool,
     /// Whether a single value takes the type of the value that it replaces, if it is a spelling of that type.
     pub is_untyped: bool,
     /// Whether an update in a replica also writes the unchanged values.
@@ -46,6 +48,7 @@ impl Default for Context<'_> {
             is_replica: false,
             is_batch: false,
             is_literal: false,
+            may_copy: false,
             is_untyped: false,
             confirms: false,
             has_policy: &|_| false,

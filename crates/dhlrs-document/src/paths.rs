@@ -16,8 +16,10 @@ pub(crate) enum Reach {
     Existing,
     /// The step writes a part of an item, so it creates no item.
     Part,
-    /// The step writes whole content, so the last step of its path may be a new item.
+    /// The step writes whole content, so the last step of its path may be the position after the last item.
     Whole,
+    /// The step means to create whole content, so the last step may also be the label of a new item.
+    New,
 }
 
 /// The result of following a path.
@@ -56,8 +58,9 @@ pub(crate) fn follow(
         if reach != Reach::Existing {
             files::refuse_file(bag)?;
         }
-        let is_whole =
-            reach == Reach::Whole && depth + 1 == given.depth() && given.query().is_none();
+        let is_whole = matches!(reach, Reach::Whole | Reach::New)
+            && depth + 1 == given.depth()
+            && given.query().is_none();
         let number = step.label().filter(|label| marks::is_number(label));
         if let Some(list) = bag.stored_value().filter(|value| value.as_list().is_some()) {
             place.counts_items = true;
@@ -97,7 +100,8 @@ pub(crate) fn follow(
             return match marks::is_item(label) {
                 _ if reach == Reach::Existing => Ok(place),
                 false => Err(named_child(bag, label)),
-                true if is_whole || is_drafted() => Ok(place),
+                true if is_whole && (reach == Reach::New || style.context.may_copy) => Ok(place),
+                true if is_drafted() => Ok(place),
                 true => Err(removed_item(bag, label)),
             };
         };

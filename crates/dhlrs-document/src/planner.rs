@@ -261,21 +261,11 @@ impl<'a> Planner<'a, '_> {
         let given = step.edit.path();
         let mut precondition = step.precondition;
         let reach = match &step.edit {
-            _ if matches!(
-                precondition,
-                Some(
-                    Precondition::Present
-                        | Precondition::Revision(_)
-                        | Precondition::OwnRevision(_)
-                )
-            ) =>
-            {
-                Reach::Existing
-            }
+            _ if precondition.is_some_and(|own| own != Precondition::Missing) => Reach::Existing,
             Edit::Set {
                 content: Some(_), ..
             }
-            | Edit::SetResolver { .. } => Reach::Whole,
+            | Edit::SetResolver { .. } => precondition.map_or(Reach::Whole, |_| Reach::New),
             Edit::Set { .. } | Edit::SetAttributes { .. } | Edit::Merge { .. } => Reach::Part,
             _ => Reach::Existing,
         };
@@ -395,9 +385,8 @@ impl<'a> Planner<'a, '_> {
         mut precondition: Option<Precondition>,
     ) -> Result<(), PlanError> {
         let reach = match action {
-            Action::Set(..) if precondition.is_none_or(|own| own == Precondition::Missing) => {
-                Reach::Whole
-            }
+            Action::Set(..) if precondition.is_none() => Reach::Whole,
+            Action::Set(..) if precondition == Some(Precondition::Missing) => Reach::New,
             _ if action.may_create() && precondition != Some(Precondition::Present) => Reach::Part,
             _ => Reach::Existing,
         };
@@ -440,7 +429,7 @@ impl<'a> Planner<'a, '_> {
             }
             Action::Set(document, placement) => writer.set(path, document, placement)?,
             Action::Update(document) => writer.update(path, document)?,
-            Action::Save { base, value } => writer.save(path, base, value)?,
+            Action::Save { base, value } => writer.save(given, path, base, value)?,
             Action::Patch(document) => patch(&mut writer, path, document)?,
             Action::Insert {
                 item,
@@ -597,7 +586,7 @@ impl<'a> Planner<'a, '_> {
         if from == to {
             return Ok((placed_from != to).then(|| placed_from.clone()));
         }
-        Ok(self.place(to, Reach::Whole, &mut None)?.path)
+        Ok(self.place(to, Reach::New, &mut None)?.path)
     }
 
     /// Refuses the step unless the bag node meets the condition.

@@ -72,7 +72,7 @@ impl Writer<'_> {
         });
         let copy = StoredCopy::new(path.clone(), content, attributes);
         let edits = copy
-            .and_then(|copy| copy.plan(action, seed))
+            .and_then(|copy| copy.plan(edit.path(), action, seed))
             .map_err(Refusal::from)?;
         write_in_parts(&path, edits, Vec::new(), |part| self.send_part(part)).await
     }

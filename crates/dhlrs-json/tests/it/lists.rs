@@ -331,7 +331,12 @@ fn the_store_leaves_the_pairing_of_a_huge_list_to_its_caller() {
 
     let copy = StoredCopy::of(store.bag().root().child("doc").unwrap()).unwrap();
     store
-        .run(&copy.plan(&short, LabelSeed::default()).unwrap(), true)
+        .run(
+            &copy
+                .plan(&"doc".parse().unwrap(), &short, LabelSeed::default())
+                .unwrap(),
+            true,
+        )
         .unwrap();
     assert_eq!(store.json("doc"), json!([{"n": 1}]));
 }

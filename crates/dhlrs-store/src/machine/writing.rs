@@ -285,6 +285,7 @@ impl Writer<'_> {
             is_batch: !intent.atomic,
             is_literal: intent.origin() == WriteOrigin::Forward
                 || intent.extras.contains(&Extra::Literal),
+            may_copy: !intent.is_of_caller(),
             is_untyped: intent.extras.contains(&Extra::Untyped),
             confirms: intent.extras.contains(&Extra::Confirm),
             has_policy: &|path| {

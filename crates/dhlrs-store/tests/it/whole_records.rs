@@ -3,6 +3,7 @@
 mod large;
 mod law;
 
+use dhlrs_bag::document::{Action, Document, NewItem, Placement};
 use dhlrs_bag::{Branch, Edit, GuardedEdit, Name};
 use dhlrs_feed::{Capability, Operations};
 use dhlrs_reducer::RemovedRecord;
@@ -30,6 +31,18 @@ fn pump(make: &str, hours: i64) -> Pump {
 
 fn save(at: &str, value: &impl Serialize) -> GuardedEdit {
     Edit::set_from(path(at), value).unwrap().into()
+}
+
+/// Appends an item under the last label of `at`.
+fn append(at: &str, value: &impl Serialize) -> GuardedEdit {
+    let (list, label) = at.rsplit_once('.').unwrap();
+    let action = Action::Insert {
+        item: NewItem::Document(Document::from_type(value).unwrap()),
+        label: Some(label.parse().unwrap()),
+        placement: Placement::default(),
+        shape: None,
+    };
+    Edit::document(path(list), action).into()
 }
 
 fn remove(at: &str) -> GuardedEdit {

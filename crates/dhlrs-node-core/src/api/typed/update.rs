@@ -220,10 +220,8 @@ impl TypedBase {
                 Refusal::new(RefusalKind::PreconditionFailed, message)
             };
             let basis = (self.read)(found)?.ok_or_else(removed)?;
-            Ok(Some(basis.difference(
-                &basis.merged(&self.document, value, &rebase)?,
-                seed,
-            )?))
+            let merged = basis.merged(path, &self.document, value, &rebase)?;
+            Ok(Some(basis.difference(&merged, seed)?))
         });
         written.await?.ok_or_else(Error::unexpected)
     }

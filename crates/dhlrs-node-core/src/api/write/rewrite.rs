@@ -171,10 +171,10 @@ pub(super) async fn write_large(
     let rewrite = Rewrite::new(envelope, path, View::Stored);
     if rewrite.envelope.may_split && matches!(**action, Action::Set(..)) {
         let found = rewrite.read().await?;
-        let edits = found.copy()?.plan(action, label_seed())?;
+        let edits = found.copy()?.plan(path, action, label_seed())?;
         return send_parts(&rewrite.envelope, &found.path, edits, Vec::new()).await;
     }
-    let written = rewrite.run(|found, seed| Ok(Some(found.copy()?.plan(action, seed)?)));
+    let written = rewrite.run(|found, seed| Ok(Some(found.copy()?.plan(path, action, seed)?)));
     written.await?.ok_or_else(Error::unexpected)
 }
 

@@ -111,7 +111,7 @@ fn each_listing_of_a_large_store_has_the_conflicts_of_that_moment() {
     let hours = format!("{}.hours", at(5));
     for (number, node) in mesh.nodes.iter_mut().enumerate() {
         node.set(&hours, 10 + number as i64);
-        let card = save(&item(number), &BTreeMap::from([("id", "same")]));
+        let card = super::append(&item(number), &BTreeMap::from([("id", "same")]));
         node.write(vec![card]).unwrap();
     }
     let conflicts = listed(&mut mesh);

@@ -307,7 +307,7 @@ fn edits(
         Verb::Remark => save(&own(".remark")?, &line),
         Verb::EditRemark => set(&own(".remark.text")?, text),
         Verb::DropRemark => set(&own(".remark")?, Value::Null),
-        Verb::Append => save(&new_item(own(".lines")?), &line),
+        Verb::Append => super::append(&new_item(own(".lines")?), &line),
         Verb::EditLine => set(&chosen(".text")?, text),
         Verb::Attach => set(&format!("{}?blob", chosen(".photo")?), text),
         Verb::Drag => shift(chosen("")?, chosen("")?),
@@ -329,7 +329,9 @@ fn edits(
             if record.is_inner {
                 field(path(&at).parent()?.as_str())?;
             }
-            return Some((vec![record.to_edit(path(&at)).into()], settle(&at, false)));
+            let mut extras = settle(&at, false);
+            extras.push(Extra::Literal);
+            return Some((vec![record.to_edit(path(&at)).into()], extras));
         }
         Verb::Dismiss => return Some((Vec::new(), settle(&conflict?.0, true))),
         Verb::Meet | Verb::Mark | Verb::MissMarks | Verb::Restart => return None,
