@@ -167,7 +167,8 @@ impl Attempt<'_> {
             }
             Content::Branch(branch) => {
                 self.remove_dropped_records(id, branch)?;
-                if !branch.is_empty() {
+                // The first part of a large document empties the bag only to fill it again.
+                if !branch.is_empty() || self.is_of_caller && !self.removes_whole {
                     self.note_cleared_for_branch(id);
                 }
                 self.clear(id)?;

@@ -178,6 +178,20 @@ fn differences_beyond_a_transaction_clear_only_bags_without_counters() {
     }
 }
 
+#[test]
+fn a_write_in_parts_is_refused_over_a_counter() {
+    let mut mesh = with_van(Mesh::of(2));
+    let (path, branch) = (path("van"), Branch::new());
+    let first_part = vec![
+        set("van", Branch::new()),
+        Edit::Merge { path, branch }.into(),
+    ];
+    let refusal = mesh.nodes[1].write(first_part).unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::TooLarge);
+    mesh.nodes[0].add("van.trips", 3).unwrap();
+    assert_all_show(&mut mesh, r#"{"van":{"driver":"a","fuel":9,"trips":43}}"#);
+}
+
 /// An owned store that forwards all of its tree.
 fn forwarder(name: &str) -> Bench {
     let mut config = config(false);
