@@ -211,7 +211,9 @@ impl TypedBase {
         policies: &[BoundPolicy],
     ) -> Result<WriteOutcome, Error> {
         let rebase = |path: &Path<'_>, [base, saved, stored]: [&str; 3]| {
-            let bound = policies.iter().find(|own| own.pattern.matches_path(path))?;
+            // An item is named by its position here, which only a wildcard matches.
+            let labels = (path.steps()).map(|step| step.label().unwrap_or("#").to_owned());
+            let bound = (policies.iter()).find(|own| own.pattern.matches(labels.clone()))?;
             merges_text(bound).then(|| rebase_text(base, saved, stored))
         };
         let written = Rewrite::new(envelope, path, View::Stored).run(|found, seed| {
