@@ -303,9 +303,10 @@ fn edit(store: &StoreHandle, step: &Step) -> GuardedEdit {
             Edit::set_from(path, &step.value).unwrap()
         }
     };
-    let precondition = step.option("if").map(|condition| match condition.as_str() {
+    let given = step.option("if").map(|condition| match condition.as_str() {
         "missing" => Precondition::Missing,
         _ => Precondition::Present,
     });
+    let precondition = given.or((step.op == Op::Insert).then_some(Precondition::Missing));
     GuardedEdit { edit, precondition }
 }
