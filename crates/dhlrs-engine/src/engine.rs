@@ -308,6 +308,11 @@ impl Engine {
         self.peers.set_user_key(key);
     }
 
+    /// Replaces the names that are reserved for dialled nodes. A peer that only syncs gets no request for another key's name.
+    pub fn set_dialled_names(&mut self, names: dhlrs_link::Admission) {
+        self.peers.set_dialled_names(names);
+    }
+
     /// How long a neighbour keeps its key. `None`: there is no link session with it.
     #[must_use]
     pub fn tenure_of(&self, peer: &dhlrs_link::Peer) -> Option<dhlrs_link::KeyTenure> {

@@ -30,7 +30,7 @@ use crate::peers::blob_slices::Slicing;
 use crate::peers::gate::Gate;
 use crate::peers::other_versions::OtherVersions;
 use crate::peers::relaying::Relaying;
-use crate::peers::routes::Routes;
+use crate::peers::routes::{NextHop, Routes};
 use crate::peers::send_queue::SendQueues;
 use crate::port::Output;
 
@@ -159,10 +159,12 @@ impl Peers {
     pub(crate) fn next_hop(&self, target: &NodeName) -> Option<&Arc<Peer>> {
         // A connected neighbour is always reached directly, because the link has proven its identity. This applies even
         // before the neighbour has announced its name, and even if other neighbours announce the same name.
-        let direct = self.neighbour(target);
+        let direct = self.neighbour_for(target, target);
+        let via = |route: &NextHop| self.neighbour_for(&route.via, target);
+        let next_best = || self.routes.all_to(target).iter().find_map(via);
         let neighbour = direct
             .filter(|direct| direct.has_proven_name())
-            .or_else(|| self.neighbour(&self.routes.next_hop(target)?.via))
+            .or_else(|| via(self.routes.next_hop(target)?).or_else(next_best))
             .or(direct)?;
         Some(&neighbour.peer)
     }

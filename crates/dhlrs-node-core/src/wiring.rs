@@ -98,6 +98,8 @@ pub fn wire_driver(
         Err(_) if network.connects.is_empty() => None,
         opened => opened?,
     };
+    let mut known_keys = known_keys.unwrap_or_default();
+    engine.set_dialled_names(known_keys.set_connects(&network.connects));
     let (strong, ports) = StrongPorts::new(plan.strong_stores());
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
@@ -205,7 +207,7 @@ pub fn wire_driver(
         neighbours,
         admits_remote_peers: network.admits_remote_peers,
         principals: network.principals.clone(),
-        known_keys: Arc::new(known_keys.unwrap_or_default()),
+        known_keys: Arc::new(known_keys),
     };
     let ends = DriverEnds {
         node: NodeHandle::new(Arc::new(shared)),

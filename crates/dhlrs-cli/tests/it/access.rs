@@ -7,6 +7,7 @@ mod grants;
 mod invitations;
 mod life;
 mod members;
+mod names;
 mod principals;
 mod proxy;
 mod reloading;

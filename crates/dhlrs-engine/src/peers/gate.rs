@@ -6,14 +6,14 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Admission, Approach, EndingKind, Peer};
-use dhlrs_path::StoreName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::RightsView;
 use dhlrs_wire::Route;
 use dhlrs_wire::access::{Holder, Permit, Principal, PrincipalKind, Right};
 
 use crate::access::{AccessList, Trust};
-use crate::peers::Peers;
 use crate::peers::loans::Loans;
+use crate::peers::{Neighbour, Peers};
 use crate::port::Output;
 
 #[derive(Debug)]
@@ -26,6 +26,8 @@ pub(super) struct Gate {
     user_key: Option<PublicKey>,
     /// The keys that the configuration admits.
     allowed: Admission,
+    /// The names of the dialled nodes, each reserved for that node's keys. Only peers that just sync must respect them.
+    dialled: Admission,
     /// The access list. `None`: the process has no access file, and trusts its own user.
     list: Option<AccessList>,
     pub(super) loans: Loans,
@@ -44,6 +46,7 @@ impl Gate {
             other_key: None,
             user_key: None,
             allowed,
+            dialled: Admission::new(),
             list: None,
             loans: Loans::default(),
             rights_version: None,
@@ -97,6 +100,18 @@ impl Peers {
     pub(crate) fn set_user_key(&mut self, key: PublicKey) {
         self.gate.user_key = Some(key);
         self.links.admission_mut().allow(key, None);
+    }
+
+    pub(crate) fn set_dialled_names(&mut self, names: Admission) {
+        self.gate.dialled = names;
+    }
+
+    /// Returns a neighbour, unless it only syncs and `target` is the name of a dialled node with another key. Such routes
+    /// stay in the table, because a neighbour may announce a name before the dialled node first answers.
+    pub(crate) fn neighbour_for(&self, name: &NodeName, target: &NodeName) -> Option<&Neighbour> {
+        self.neighbour(name).filter(|via| {
+            !(via.trust.only_syncs() && self.gate.dialled.reserves(target, &via.peer.key))
+        })
     }
 
     /// Whether a process with this key counts as a member of this process's cluster.

@@ -327,6 +327,9 @@ impl Router<'_> {
             .take(8)
             .collect();
         let message = match known.as_slice() {
+            _ if self.peers.routes().next_hop(target).is_some() => format!(
+                "no route to {target}: the dialled node is away, and a peer that only syncs cannot stand in without --allow"
+            ),
             _ if target.process() == ANY => format!(
                 "no route to {target} from {}: no reachable member of the cluster {} has a leader",
                 self.node(),

@@ -160,16 +160,16 @@ pub(crate) struct Dial {
     /// Whether the peer must pass admission like an incoming one, because no operator configured
     /// its URL.
     pub(crate) needs_admission: bool,
-    /// Gets the key that has answered, once it is proven. `None`: it was sent.
-    pub(crate) answered: Option<oneshot::Sender<(PublicKey, KeyTenure)>>,
+    /// Gets the peer that has answered, once it is proven. `None`: it was sent.
+    pub(crate) answered: Option<oneshot::Sender<(Peer, KeyTenure)>>,
     pub(crate) ended: oneshot::Sender<DialEnd>,
 }
 
 impl Dial {
-    /// Tells the dialer which key has answered, whether this link or another link to the peer is kept.
+    /// Tells the dialer which peer has answered, whether this link or another link to the peer is kept.
     pub(crate) fn note_answer(&mut self, engine: &Engine, peer: &Peer) {
         if let Some((answered, tenure)) = self.answered.take().zip(engine.tenure_of(peer)) {
-            let _ = answered.send((peer.key, tenure));
+            let _ = answered.send((peer.clone(), tenure));
         }
     }
 }

@@ -163,10 +163,10 @@ impl Dialer {
             }),
         };
         self.linker.commands.send(command).await.ok()?;
-        if let Ok((key, tenure)) = answered.await
+        if let Ok((peer, tenure)) = answered.await
             && self.remembers_key
         {
-            self.remember(key, tenure, is_own_user).await;
+            self.remember(peer, tenure, is_own_user).await;
         }
         let DialEnd {
             ending,
@@ -198,13 +198,14 @@ impl Dialer {
 
     /// Saves the keys that may answer at the URL from now on. The node's own user may answer with any key. Its key is
     /// saved all the same, so that no other user can take its port.
-    async fn remember(&self, key: PublicKey, tenure: KeyTenure, is_own_user: bool) {
+    async fn remember(&self, peer: Peer, tenure: KeyTenure, is_own_user: bool) {
         let keys = match tenure {
             KeyTenure::Ephemeral if !is_own_user => Vec::new(),
-            KeyTenure::Ephemeral | KeyTenure::Lasting => vec![key],
-            KeyTenure::Rotating(other) => vec![key, other],
+            KeyTenure::Ephemeral | KeyTenure::Lasting => vec![peer.key],
+            KeyTenure::Rotating(other) => vec![peer.key, other],
         };
-        self.linker.known_keys.set(&self.url, keys).await;
+        let known = &self.linker.known_keys;
+        known.set(&self.url, &keys, peer.name, &self.linker).await;
     }
 
     /// Reports in the status why the link is down. `None`: the link is up. The driver clears the problem when an
