@@ -22,8 +22,8 @@ use crate::setup::part::{Part, SetupKind, SetupPart};
 
 /// The saved set-up of a node: its name, and the checks, forwards, topics and retention of its stores.
 ///
-/// A node saves these options at each start. If a later start omits one, checks and retention stay, and a forward or a
-/// topic pauses. Only [`remove`](Self::remove) ends them.
+/// A node saves these options at each start. If a later start omits one, checks, retention and the limit of backlogs
+/// stay, and a forward or a topic pauses. Only [`remove`](Self::remove) ends them.
 ///
 /// ```no_run
 /// # use dhlrs_node as dhlrs;

@@ -211,7 +211,7 @@ pub struct ServeArgs {
     /// Limits the backlog of unsent changes per forward or publication, e.g. 500MiB; by default 4GiB
     ///
     /// If the backlog exceeds this size or the disk is nearly full, the oldest changes are dropped, and `dhlrs status` reports a
-    /// gap.
+    /// gap. The limit is saved, and stays if a later start omits it.
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub backlog_max: Option<u64>,
     /// Publishes matching bag nodes to a broker topic, for other programs to consume (repeatable)

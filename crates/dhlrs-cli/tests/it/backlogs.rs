@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use dhlrs_process_testkit::until;
 use serde_json::{Value as Json, json};
 
+use crate::cluster::member::Site;
 use crate::http::curl;
 use crate::world::{Server, World};
 
@@ -83,6 +84,49 @@ fn until_sent(world: &World, gateway: &Server) {
     until("the backlog is empty", || {
         backlog(world, gateway)["changes"] == 0
     });
+}
+
+#[test]
+fn the_limit_stays_until_a_start_replaces_it_or_it_is_dropped() {
+    let world = World::new();
+    let limit = |line: &str| {
+        let gate = gateway(&world, "gate", &Vec::from_iter(line.split_whitespace()));
+        let status = status(&world, &gate);
+        gate.terminate();
+        let mut stores = status["stores"].as_array().unwrap().iter();
+        stores.find_map(|store| store["backlogs"][0]["bytes_max"].as_u64())
+    };
+    let forward = format!("--forward {PLAIN}");
+    assert_eq!(
+        limit(&format!("{forward} --backlog-max 2MiB")),
+        Some(2 << 20)
+    );
+    assert_eq!(limit(&forward), Some(2 << 20));
+    // The forward is paused, and the second start does not even list its store.
+    assert_eq!(limit(""), Some(2 << 20));
+    assert_eq!(limit("--store other --backlog-max 3MiB"), Some(3 << 20));
+    assert_eq!(limit(&forward), Some(3 << 20));
+    let listed = world.dhlrs(&["setup", "list", "--data", "gate"]).ok();
+    assert!(listed.contains("backlog-max\tmain=3145728\n"), "{listed}");
+    let dropping = ["setup", "drop", "backlog-max", "main", "--data", "gate"];
+    world.dhlrs(&dropping).ok();
+    assert!(limit(&forward) > Some(3 << 20));
+}
+
+#[test]
+fn each_shard_has_the_saved_limit() {
+    let site = Site::new();
+    for limit in [&["--backlog-max=2MiB"][..], &[]] {
+        let forward = "--forward=shop/maps.**=centre/p/main/maps";
+        let words = [&["--size=1", "--shards=2", forward], limit].concat();
+        let member = site.spawn(site.serve(&words));
+        member.ready();
+        let status = site.dhlrs_at(&member, &["status", "--json"]).ok();
+        let status: Json = serde_json::from_str(&status).unwrap();
+        let stores = status["stores"].as_array().unwrap().iter();
+        let limits = stores.filter_map(|store| store["backlogs"][0]["bytes_max"].as_u64());
+        assert_eq!(Vec::from_iter(limits), [2 << 20; 2]);
+    }
 }
 
 #[test]

@@ -15,7 +15,7 @@ const BACKLOG_BYTES_MIN: u64 = 64 << 10;
 impl StoreOptions {
     /// Limits the backlog of each forward and publication. The limit must be at least 64 KiB. The default is 4 GiB.
     /// Beyond the limit, or on a nearly full disk, the oldest changes are dropped, and
-    /// [`backlogs`](crate::StoreHandle::backlogs) reports a gap.
+    /// [`backlogs`](crate::StoreHandle::backlogs) reports a gap. The limit is saved with the [`Setup`](crate::Setup).
     #[must_use]
     pub fn backlog_bytes_max(mut self, bytes: u64) -> Self {
         if bytes < BACKLOG_BYTES_MIN {
@@ -23,7 +23,7 @@ impl StoreOptions {
             self.mistake
                 .get_or_insert(NodeError::new(NodeErrorKind::Config, message));
         }
-        self.outlets.backlog_bytes_max = bytes;
+        self.backlog_bytes_max = Some(bytes);
         self
     }
 

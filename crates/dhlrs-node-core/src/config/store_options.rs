@@ -54,6 +54,8 @@ pub struct StoreOptions {
     pub(crate) forwards: Vec<Forward>,
     /// The modes of the forwards, the bound of a backlog, and the spool of a strong store.
     pub(crate) outlets: OutletOptions,
+    /// The given or saved limit of each backlog, which replaces the default in `outlets`.
+    pub(crate) backlog_bytes_max: Option<u64>,
     pub(crate) pace: Option<NonZeroU64>,
     /// Each published pattern, with the URL of the topic that receives its changes.
     pub(crate) publications: Vec<(Pattern, String)>,
@@ -267,6 +269,7 @@ impl StoreOptions {
                 spooled: Vec::new(),
                 room_bytes: None,
             },
+            backlog_bytes_max: None,
             publications: Vec::new(),
             consumed: Vec::new(),
             topics: Vec::new(),

@@ -7,7 +7,7 @@ use crate::config::outlets::is_mqtt;
 use crate::config::store_options::StoreOptions;
 
 /// Copies each forward that reaches the maps to the further shards, unless a shard has a forward with that pattern. The
-/// copies are not saved, so that one `setup drop` ends a forward in all shards.
+/// copies are not saved, so that one `setup drop` ends a forward in all shards. The limit of the backlogs is copied too.
 pub(super) fn spread_forwards(stores: &mut [StoreOptions]) {
     let mut shards = stores
         .iter_mut()
@@ -16,6 +16,7 @@ pub(super) fn spread_forwards(stores: &mut [StoreOptions]) {
     let maps = Path::parse(MAPS).unwrap_or_default();
     let running = first.forwards.len() - first.outlets.paused;
     for shard in shards {
+        shard.backlog_bytes_max = shard.backlog_bytes_max.or(first.backlog_bytes_max);
         let own = shard.forwards.clone();
         for (index, forward) in first.forwards.iter().enumerate() {
             if !forward.covered().intersects_subtree(&maps)

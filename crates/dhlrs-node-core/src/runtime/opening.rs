@@ -111,6 +111,9 @@ impl NodeDriver {
         config.bindings = options.bindings;
         config.forwards = options.forwards;
         let mut outlets = options.outlets;
+        if let Some(bytes) = options.backlog_bytes_max {
+            outlets.backlog_bytes_max = bytes;
+        }
         outlets.topics = publications
             .iter()
             .map(|(_, url)| topic_options(url))

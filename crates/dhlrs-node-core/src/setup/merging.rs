@@ -309,7 +309,11 @@ fn other_parts(store: &str, options: &StoreOptions) -> impl Iterator<Item = Part
         store: store.to_owned(),
         url: url.clone(),
     });
-    let own = replica_parts(store, options).into_iter();
+    let limit = options.backlog_bytes_max.map(|bytes| Part::BacklogMax {
+        store: store.to_owned(),
+        bytes,
+    });
+    let own = replica_parts(store, options).into_iter().chain(limit);
     own.chain(checks).chain(forwards).chain(topics)
 }
 
@@ -328,6 +332,7 @@ fn with_part(options: StoreOptions, part: &Part) -> StoreOptions {
         Part::Retain { .. } => options.retain_all(),
         Part::Attachments { .. } => options.fetch_attachments(),
         Part::Principals { .. } => options.share_principals(),
+        Part::BacklogMax { bytes, .. } => options.backlog_bytes_max(*bytes),
         Part::Check {
             pattern, formula, ..
         } => options.check(pattern, formula),

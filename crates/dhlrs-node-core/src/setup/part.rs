@@ -25,6 +25,8 @@ pub enum SetupKind {
     Attachments,
     /// [`StoreOptions::share_principals`](crate::StoreOptions::share_principals).
     Principals,
+    /// [`StoreOptions::backlog_bytes_max`](crate::StoreOptions::backlog_bytes_max).
+    BacklogMax,
     /// [`StoreOptions::check`](crate::StoreOptions::check).
     Check,
     /// [`StoreOptions::forward`](crate::StoreOptions::forward), in any mode.
@@ -55,6 +57,10 @@ pub(crate) enum Part {
     },
     Principals {
         store: String,
+    },
+    BacklogMax {
+        store: String,
+        bytes: u64,
     },
     Check {
         store: String,
@@ -104,6 +110,7 @@ impl SetupPart {
             Part::Retain { .. } => SetupKind::Retain,
             Part::Attachments { .. } => SetupKind::Attachments,
             Part::Principals { .. } => SetupKind::Principals,
+            Part::BacklogMax { .. } => SetupKind::BacklogMax,
             Part::Check { .. } => SetupKind::Check,
             Part::Forward { .. } => SetupKind::Forward,
             Part::Publish { .. } => SetupKind::Publish,
@@ -113,13 +120,14 @@ impl SetupPart {
     }
 
     /// The value as `dhlrs serve` takes it, such as `shop/stock.*: count >= 0`. For an option of `--store`, the name of the
-    /// store.
+    /// store. For the limit of backlogs, `STORE=BYTES`.
     #[must_use]
     pub fn value(&self) -> String {
         let subject = self.subject();
         match &self.0 {
             Part::Name { name } => name.clone(),
             Part::KeepHistory { ms } => duration_text(*ms),
+            Part::BacklogMax { bytes, .. } => format!("{subject}={bytes}"),
             Part::Check { formula, .. } => format!("{subject}: {formula}"),
             Part::Forward { mode, .. } => match mode {
                 SavedMode::Plain => subject,
@@ -158,6 +166,7 @@ impl SetupPart {
             Part::Retain { store }
             | Part::Attachments { store }
             | Part::Principals { store }
+            | Part::BacklogMax { store, .. }
             | Part::Check { store, .. }
             | Part::Forward { store, .. }
             | Part::Publish { store, .. }
@@ -170,9 +179,10 @@ impl SetupPart {
     fn subject(&self) -> String {
         match &self.0 {
             Part::Name { .. } | Part::KeepHistory { .. } => String::new(),
-            Part::Retain { store } | Part::Attachments { store } | Part::Principals { store } => {
-                store.clone()
-            }
+            Part::Retain { store }
+            | Part::Attachments { store }
+            | Part::Principals { store }
+            | Part::BacklogMax { store, .. } => store.clone(),
             Part::Check { store, pattern, .. } => format!("{store}/{pattern}"),
             Part::Forward {
                 store,
@@ -197,12 +207,13 @@ impl SetupPart {
 
 impl SetupKind {
     /// All kinds, in the order of a listing.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Name,
         Self::KeepHistory,
         Self::Retain,
         Self::Attachments,
         Self::Principals,
+        Self::BacklogMax,
         Self::Check,
         Self::Forward,
         Self::Publish,
@@ -219,6 +230,7 @@ impl SetupKind {
             Self::Retain => "retain",
             Self::Attachments => "attachments",
             Self::Principals => "principals",
+            Self::BacklogMax => "backlog-max",
             Self::Check => "check",
             Self::Forward => "forward",
             Self::Publish => "publish",

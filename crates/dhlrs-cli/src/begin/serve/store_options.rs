@@ -23,6 +23,7 @@ pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOpt
         authors_max,
         blob_max,
         blob_quota,
+        backlog_max,
         ..
     } = args;
     move |options| {
@@ -30,6 +31,7 @@ pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOpt
             .gossip_interval_ms(u64::try_from(gossip_interval.as_millis()).unwrap_or(u64::MAX))
             .authors_max(usize::try_from(authors_max).unwrap_or(usize::MAX))
             .blob_limits(blob_max, blob_quota);
+        let options = (backlog_max.into_iter()).fold(options, StoreOptions::backlog_bytes_max);
         match gossip_rate {
             Some(bytes) => options.gossip_bytes_per_s(bytes),
             None => options,

@@ -15,8 +15,9 @@ use serde_json::{Value, json};
 use super::{run, serve};
 use crate::world::{Done, World, free_url};
 
-/// The options that select the data, and the limits.
-const EXEMPT: &str = "data memory restored memory-max links-max streams-max backlog-max blob-max blob-quota authors-max";
+/// The options that select the data, and the limits that only refuse.
+const EXEMPT: &str =
+    "data memory restored memory-max links-max streams-max blob-max blob-quota authors-max";
 
 /// The options of a node. `{…}` stands for a value of the case.
 const GATEWAY: &[&str] = &[
@@ -40,6 +41,7 @@ const GATEWAY: &[&str] = &[
     "--require-encryption",
     "--resolve 'main/lazy=centre/main/main/lazy'",
     "--forward 'main/orders.**=centre/main/main/orders'",
+    "--backlog-max 8GiB",
     "--function mail=./mail.sh",
     "--function-options mail:ordered",
     "--function-arg mail:--quiet",
