@@ -144,16 +144,6 @@ impl Reducer {
         changes
     }
 
-    /// Another name for [`Reducer::reduce`].
-    pub fn reduce_briefly(
-        &mut self,
-        events: impl IntoIterator<Item = (Event, EventId)>,
-        records: impl IntoIterator<Item = (u64, ControlRecord)>,
-        now_ms: u64,
-    ) -> ViewChanges {
-        self.reduce(events, records, now_ms)
-    }
-
     /// Stores events and applies those that are ready, but applies no control records. The next call of
     /// [`Reducer::reduce`] returns their changes; until then, do not read the view. Passing a large batch in parts
     /// keeps each part in the CPU cache.
