@@ -29,6 +29,15 @@ impl ClusterNames {
         })
     }
 
+    /// Returns the names of a member's cluster. `None`: the process is not named `CLUSTER-NUMBER-ID`, as each member is.
+    #[must_use]
+    pub fn of_member(member: &NodeName) -> Option<Self> {
+        let (numbered, _id) = member.process().rsplit_once('-')?;
+        let (cluster, number) = numbered.rsplit_once('-')?;
+        number.parse::<u64>().ok()?;
+        Self::new(cluster).ok()
+    }
+
     /// Returns the gossip id under which the messages of a store's Raft group are sent.
     pub(crate) fn id_of(&self, store: &StoreName) -> [u8; 32] {
         let name = format!("{}/{store}", self.any.machine());

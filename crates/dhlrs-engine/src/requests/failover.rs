@@ -117,7 +117,7 @@ impl Router<'_> {
         }
         // A radio route is not pinged, so requests would never fail over from it again.
         others.retain(|route| {
-            let other = self.peers.neighbour(&route.via);
+            let other = self.peers.neighbour_for(&route.via, target);
             route.via != peer.name && other.is_some_and(|other| !self.peers.is_slow(&other.peer))
         });
         if others.is_empty() || self.was_heard(&peer.name, probe.since_ms) {

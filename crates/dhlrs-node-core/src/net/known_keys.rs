@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use dhlrs_engine::ClusterNames;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Admission;
 use dhlrs_path::NodeName;
@@ -104,9 +105,13 @@ impl KnownKeys {
 fn names(connects: &BTreeMap<String, Option<PublicKey>>, lines: &[Line]) -> Admission {
     let mut names = Admission::new();
     for line in lines {
-        if let (Some(name), Some(pinned)) = (&line.name, connects.get(&line.url)) {
+        let (Some(name), Some(pinned)) = (&line.name, connects.get(&line.url)) else {
+            continue;
+        };
+        let cluster = ClusterNames::of_member(name).map(|cluster| cluster.any);
+        for name in cluster.into_iter().chain([name.clone()]) {
             names.reserve(name.clone(), line.key);
-            names.reserve(name.clone(), pinned.unwrap_or(line.key));
+            names.reserve(name, pinned.unwrap_or(line.key));
         }
     }
     names

@@ -6,6 +6,7 @@ use dhlrs_process_testkit::until;
 
 use super::tunnel::{Tunnel, skip_without_root};
 use super::words;
+use crate::cluster::member::Site;
 use crate::world::{Done, Server, World, free_url};
 
 const CENTRE: &str = "--name centre/main --allow any";
@@ -16,7 +17,7 @@ fn run(world: &World, node: &Server, line: &str) -> Done {
 }
 
 fn serve(world: &World, line: &str) -> Server {
-    world.serve(&words(line))
+    world.serve(&words(line.trim()))
 }
 
 /// Starts a shop that dials these URLs, and forwards its orders to the centre.
@@ -71,7 +72,8 @@ fn a_namesake_behind_a_partner_gets_nothing_while_the_centre_is_dialled() {
     let other = serve(&world, &line);
     let centre = start_centre();
     // This shop has the line of release 0.1.3, which lacks the name.
-    serve(&world, "--name shop/main --data shop").terminate();
+    let first = serve(&world, "--name shop/main --data shop");
+    first.terminate();
     world.file("shop/known-keys", format!("{} {far}\n", centre.key));
     let urls = [far.as_str(), &far_partner];
     let line = format!("--data shop --connect {far} --connect {far_partner}");
@@ -144,4 +146,24 @@ fn a_dialled_namesake_gets_nothing_until_the_centre_is_no_longer_dialled() {
     run(&world, &other, "get //main/orders").fails(1);
     let node = shop(&world, &[&far_other], "");
     run(&world, &node, "set centre/main/main/a 1 --timeout 60s").ok();
+}
+
+#[test]
+fn another_cluster_of_the_same_name_gets_no_request() {
+    if skip_without_root() {
+        return;
+    }
+    let world = World::new();
+    let (partner, far_partner) = partner(&world);
+    let [site, other_site] = [Site::with_secret(), Site::new()];
+    let member = site.spawn(site.serve(&words("--size 1 --allow any")));
+    let far = Tunnel::Stranger.to(&member.ready().1);
+    let node = shop(&world, &[&far, &far_partner], "");
+    run(&world, &node, "set shop/any/shop/orders 1 --timeout 60s").ok();
+    until_known(&world, "/shop-");
+    drop(member);
+    let line = format!("--size 1 --allow any --connect {}", partner.url);
+    let other = other_site.spawn(other_site.serve(&words(&line)));
+    other.ready();
+    until_refused(&world, &node, "shop/any/shop");
 }
