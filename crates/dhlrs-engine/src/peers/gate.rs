@@ -46,7 +46,7 @@ impl Gate {
             other_key: None,
             user_key: None,
             allowed,
-            dialled: Admission::new(),
+            dialled: Admission::default(),
             list: None,
             loans: Loans::default(),
             rights_version: None,

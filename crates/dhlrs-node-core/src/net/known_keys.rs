@@ -103,7 +103,7 @@ impl KnownKeys {
 }
 
 fn names(connects: &BTreeMap<String, Option<PublicKey>>, lines: &[Line]) -> Admission {
-    let mut names = Admission::new();
+    let mut names = Admission::default();
     for line in lines {
         let (Some(name), Some(pinned)) = (&line.name, connects.get(&line.url)) else {
             continue;

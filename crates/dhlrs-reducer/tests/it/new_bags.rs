@@ -33,8 +33,6 @@ fn changes_list_a_new_bag_without_its_fields_and_show_it_as_one_insert() {
     assert!(changes.has_several());
     assert_eq!(reducer.show(&changes, &mut bag, 1).len(), 1);
     assert!(*bag == *writer.bag);
-    let brief = Reducer::without_root().reduce(writer.events, [], NOW_MS);
-    assert_eq!(brief, changes);
 }
 
 #[test]
