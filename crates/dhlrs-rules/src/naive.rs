@@ -7,7 +7,7 @@ mod compare;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use dhlrs_bag::{List, Text, Timestamp, Value};
-use dhlrs_expr::{Expression, Field, Scope, alike, convert, row_order, total_order};
+use dhlrs_expr::{Expression, Field, Scope, alike, convert, is_nan, row_order, total_order};
 
 use crate::{
     Functions, Rules,
@@ -263,11 +263,22 @@ impl<'a> Naive<'a> {
         let numbers = values.iter().filter_map(number);
         let mut sum = ExactSum::default();
         numbers.clone().for_each(|number| sum.add(&number, true));
+        let mut ranked = Vec::from_iter(values.iter().filter(|value| !is_nan(value)).cloned());
+        if ranked
+            .first()
+            .is_some_and(|least| crate::FieldKind::Number.has(least))
+        {
+            let texts = ranked.extract_if(.., |value| total_order(value, &"".into()).is_ge());
+            let texts = Vec::from_iter(texts.filter(|value| value.as_text().is_some()));
+            ranked.extend(texts.iter().filter_map(number));
+            ranked.sort_by(total_order);
+        }
         let result = match take.reducer {
             Reducer::Count => Some(Value::Int(values.len() as i64)),
             Reducer::Sum => sum.value(),
             Reducer::Avg => sum.average(numbers.count() as u64),
-            Reducer::Min | Reducer::Max => take.reducer.extreme(values.iter()),
+            Reducer::Min => ranked.first().cloned(),
+            Reducer::Max => ranked.pop(),
             Reducer::List if values.is_empty() => None,
             Reducer::List => List::new(values).ok().map(Value::List),
         };

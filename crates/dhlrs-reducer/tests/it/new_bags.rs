@@ -28,7 +28,7 @@ fn changes_list_a_new_bag_without_its_fields_and_show_it_as_one_insert() {
     let leaves = (0..100_i64).map(|n| Row::value(0, label(&format!("r{n}")), n));
     writer.edit(Edit::set(path("list"), Branch::from_rows(leaves).unwrap()));
     let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
-    let changes = reducer.reduce(writer.events.clone(), [], NOW_MS);
+    let changes = reducer.reduce(writer.events, [], NOW_MS);
     assert_eq!(changes.nodes.len(), 1);
     assert!(changes.has_several());
     assert_eq!(reducer.show(&changes, &mut bag, 1).len(), 1);

@@ -2,13 +2,13 @@
 
 use std::{
     cmp::Ordering,
-    collections::BTreeMap,
+    collections::{BTreeMap, btree_map::Range},
     hash::{BuildHasher, Hash, Hasher},
     mem::replace,
 };
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, Text, Value};
-use dhlrs_expr::{alike, convert, hash_value, is_nan, number_beside, row_order, total_order};
+use dhlrs_expr::{alike, convert, hash_value, is_nan, row_order, total_order};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smallvec::SmallVec;
@@ -64,10 +64,15 @@ enum Reduced {
         count: u64,
     },
     Values {
-        values: BTreeMap<Sorted, u64>,
+        values: Counts,
+        /// The numbers that the strings among `values` spell.
+        spelled: Counts,
         count: u64,
     },
 }
+
+/// How often each value occurs.
+type Counts = BTreeMap<Sorted, u64>;
 
 #[derive(Debug, PartialEq, Eq)]
 struct Sorted(Value);
@@ -306,6 +311,7 @@ impl Reduced {
             },
             Reducer::Min | Reducer::Max | Reducer::List => Self::Values {
                 values: BTreeMap::new(),
+                spelled: BTreeMap::new(),
                 count,
             },
         }
@@ -328,15 +334,16 @@ impl Reduced {
                 sum.add(value, is_added);
                 count
             }
-            Self::Values { values, count } => {
-                let key = Sorted(value.clone());
-                if is_added {
-                    *values.entry(key).or_default() += 1;
-                } else if let Some(times) = values.get_mut(&key) {
-                    *times -= 1;
-                    if *times == 0 {
-                        values.remove(&key);
-                    }
+            Self::Values {
+                values,
+                spelled,
+                count,
+            } => {
+                tally(values, value.clone(), is_added);
+                if value.as_text().is_some()
+                    && let Some(number) = convert(value.clone(), FieldKind::Number)
+                {
+                    tally(spelled, number, is_added);
                 }
                 count
             }
@@ -352,11 +359,11 @@ impl Reduced {
             Self::Count(count) => i64::try_from(*count).ok().map(Value::Int),
             Self::Sum { sum, .. } if reducer == Reducer::Sum => sum.value(),
             Self::Sum { sum, count } => sum.average(*count),
-            Self::Values { values, .. } if reducer != Reducer::List => {
-                reducer.extreme(values.keys().map(|value| &value.0))
-            }
+            Self::Values {
+                values, spelled, ..
+            } if reducer != Reducer::List => extreme(reducer, values, spelled),
             Self::Values { count: 0, .. } => None,
-            Self::Values { values, count } => {
+            Self::Values { values, count, .. } => {
                 let fits = *count <= LIST_ITEMS_MAX as u64;
                 let items = values.iter().flat_map(|(value, times)| {
                     std::iter::repeat_n(&value.0, usize::try_from(*times).unwrap_or_default())
@@ -369,24 +376,33 @@ impl Reduced {
     }
 }
 
-impl Reducer {
-    /// Returns the minimum or the maximum of sorted values. Beside a number, a string counts only as a number.
-    pub(crate) fn extreme<'a>(
-        self,
-        sorted: impl DoubleEndedIterator<Item = &'a Value>,
-    ) -> Option<Value> {
-        let mut sorted = sorted.filter(|value| !is_nan(value));
-        let least = sorted.next()?;
-        let mut greatest = sorted.rev().peekable();
-        let is_mixed = |value: &&Value| FieldKind::Number.has(least) && value.as_text().is_some();
-        let texts = std::iter::from_fn(|| greatest.next_if(is_mixed));
-        let numbers = Vec::from_iter(texts.filter_map(|text| number_beside(text, least)));
-        let candidates = numbers.iter().chain([least]).chain(greatest.next());
-        match self {
-            Self::Min => candidates.min_by(|a, b| total_order(a, b)).cloned(),
-            _ => candidates.max_by(|a, b| total_order(a, b)).cloned(),
+fn tally(counts: &mut Counts, value: Value, is_added: bool) {
+    let key = Sorted(value);
+    if is_added {
+        *counts.entry(key).or_default() += 1;
+    } else if let Some(times) = counts.get_mut(&key) {
+        *times -= 1;
+        if *times == 0 {
+            counts.remove(&key);
         }
     }
+}
+
+/// Returns the minimum or the maximum. Beside a number, a string counts only as the number that it spells.
+fn extreme(reducer: Reducer, values: &Counts, spelled: &Counts) -> Option<Value> {
+    let least = &values.keys().find(|key| !is_nan(&key.0))?.0;
+    let parts = if FieldKind::Number.has(least) {
+        [values.range(..Sorted(Value::from(""))), spelled.range(..)]
+    } else {
+        [values.range(..), Range::default()]
+    };
+    let parts = parts.map(|part| part.map(|(key, _)| key).filter(|key| !is_nan(&key.0)));
+    let parts = parts.into_iter();
+    let found = match reducer {
+        Reducer::Min => parts.filter_map(|mut part| part.next()).min(),
+        _ => parts.filter_map(|mut part| part.next_back()).max(),
+    };
+    found.map(|key| key.0.clone())
 }
 
 impl Ord for Sorted {
