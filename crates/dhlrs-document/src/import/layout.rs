@@ -33,6 +33,8 @@ struct Column {
     sample: Option<Value>,
     /// Whether the caller has set the type.
     is_typed: bool,
+    /// Whether the column has the keys of the records.
+    is_key: bool,
     /// Whether a cell has other content than the label of its row.
     is_filled: bool,
 }
@@ -63,14 +65,19 @@ impl<'a> Layout<'a> {
                 *filled = *filled || !["", record[0].label.as_str()].contains(&text(cell).as_str());
             }
         }
-        for name in &rules.typed_columns {
-            if let Some(column) = columns.get_mut(name.as_str()) {
-                column.is_typed = true;
-            }
+        for (name, column) in &mut columns {
+            column.is_typed = rules.typed_columns.iter().any(|own| own.as_str() == *name);
+            column.is_key = rules.key.as_deref() == Some(name);
         }
+        // The last record comes early, because an earlier part may have appended it with a new column.
+        let records = table.into_iter().flat_map(|table| {
+            let sampled = marks::children(table).take(SAMPLED_RECORDS_MIN);
+            let others = marks::children(table).skip(SAMPLED_RECORDS_MIN);
+            sampled.chain(marks::child_at(table, -1)).chain(others)
+        });
         let mut open = Vec::from_iter(&mut columns);
         let mut searched = 0;
-        for (index, record) in table.into_iter().flat_map(marks::children).enumerate() {
+        for (index, record) in records.enumerate() {
             if index >= SAMPLED_RECORDS_MIN {
                 open.retain(|(_, column)| column.is_filled && column.sample.is_none());
             }
@@ -118,10 +125,16 @@ impl<'a> Layout<'a> {
             (Some(stored), _) if !is_blank(stored) => Some(stored),
             _ => sample.or(stored.filter(|stored| !stored.is_null())),
         };
+        // As numbers, the keys 1.10 and 1.1 would be equal.
+        let is_same_key = |new: &Value| {
+            model.is_some_and(|own| discriminant(own) == discriminant(new))
+                && cell_text(new, self.has_decimal_comma) == text
+        };
+        let is_strict = !column.is_key && column.sample != Some(Value::Null);
         let value = match model.map(|own| retyped(&cell.label, &text, own, self.has_decimal_comma))
         {
-            Some(Ok(value)) => value,
-            Some(Err(error)) if column.sample != Some(Value::Null) => return Err(error),
+            Some(Ok(value)) if !column.is_key || is_same_key(&value) => value,
+            Some(Err(error)) if is_strict => return Err(error),
             _ => value.clone(),
         };
         Ok(Row::value(cell.depth, cell.label.clone(), value))

@@ -37,7 +37,13 @@ pub fn retyped(
     let (value, example) = match stored {
         Value::Null if written.is_empty() => return Ok(Value::Null),
         Value::Null | Value::Text(_) => return Ok(written.into()),
-        _ if written == cell_text(stored, has_decimal_comma) => return Ok(stored.clone()),
+        // An export with semicolons has points, although one of its texts may look like a decimal comma.
+        _ if [has_decimal_comma, false]
+            .iter()
+            .any(|&comma| written == cell_text(stored, comma)) =>
+        {
+            return Ok(stored.clone());
+        }
         _ if text.is_empty() => return Ok(Value::Null),
         Value::List(_) => {
             let value = Document::parse(text).ok().and_then(Document::into_value);
@@ -84,10 +90,14 @@ fn number(text: &str, stored: &Value, has_decimal_comma: bool) -> Option<Value> 
     } else {
         text.to_owned()
     };
-    match stored {
-        Value::Decimal(_) => text.parse().ok().map(Value::Decimal),
-        _ => number_from_json(text.strip_suffix(".0").filter(|_| is_int).unwrap_or(&text)).ok(),
+    let plain = text.strip_suffix(".0").filter(|_| is_int).unwrap_or(&text);
+    let number = number_from_json(plain).ok();
+    // Beside integers, a number that would lose digits as a float becomes a decimal.
+    let is_exact = number.as_ref().is_some_and(|own| own.to_string() == plain);
+    if matches!(stored, Value::Float(_)) || is_int && is_exact {
+        return number;
     }
+    text.parse().ok().map(Value::Decimal)
 }
 
 /// Respells `1.250,5` as `1250.5`. `None`: a point does not group thousands.

@@ -124,7 +124,8 @@ impl Table {
     pub(super) fn needs_commas(&self) -> bool {
         let has_comma = |column: &Column| matches!(column.commas, Commas::Possible(_, _, true));
         let has_point = |column: &Column| {
-            column.has_fraction
+            let is_asked = column.grouped.is_some() && !matches!(column.choice, Choice::Exact);
+            (column.has_fraction || is_asked)
                 && matches!(column.wanted(), ColumnType::Float | ColumnType::Decimal)
         };
         self.has_semicolons

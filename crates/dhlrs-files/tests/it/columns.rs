@@ -153,6 +153,51 @@ async fn a_cell_takes_the_stored_type_in_each_clear_spelling() {
 }
 
 #[tokio::test]
+async fn a_fraction_in_a_column_of_integers_keeps_its_digits() {
+    let (_node, [store, _]) = both_kinds().await;
+    store.set_from("t", &json!({"a": {"v": 20}})).await.unwrap();
+    let file = "label,v\na,20\nb,19.90\nc,12345678901234567.89\n";
+    read(table(&store).key("label"), file).await;
+    assert_eq!(text(&store, "t", OutputFormat::Csv).await, file);
+}
+
+#[tokio::test]
+async fn a_key_keeps_its_spelling_among_stored_integers() {
+    let (_node, [store, _]) = both_kinds().await;
+    store
+        .set_from("t", &json!([{"id": 1, "n": "a"}]))
+        .await
+        .unwrap();
+    for _ in 0..2 {
+        read(
+            table(&store).key("id"),
+            "id,n\n1.10,b\n1.1,c\nA-17,d\n2,e\n",
+        )
+        .await;
+    }
+    let records = shown(&store, "t").await;
+    let ids = Vec::from_iter(
+        records
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|record| &record["id"]),
+    );
+    assert_eq!(json!(ids), json!([1, "1.10", "1.1", "A-17", 2]));
+}
+
+#[tokio::test]
+async fn a_text_with_a_comma_does_not_turn_fractions_into_thousands() {
+    let (_node, [store, _]) = both_kinds().await;
+    let file = "sizes;lat\n\"1,2\";48.137\n";
+    let wanted = json!([{"sizes": "1,2", "lat": 48.137}]);
+    read(table(&store).column_type("lat", ColumnType::Float), file).await;
+    assert_eq!(shown(&store, "t").await, wanted);
+    read(table(&store), file).await;
+    assert_eq!(shown(&store, "t").await, wanted);
+}
+
+#[tokio::test]
 async fn an_unclear_spelling_of_the_stored_type_is_refused() {
     let (_node, [store, _]) = both_kinds().await;
     for (stored, cell) in [
