@@ -328,9 +328,9 @@ export class DocumentStore {
      * @param {string} url The result of `_url`.
      * @param {Request} request
      * @param {WriteOptions} [options]
-     * @param {Pick<Target, "op" | "to">} [target] For an add, a move or a removal.
+     * @param {Pick<Target, "op" | "to" | "isShown">} [target]
      */
-    protected _write(url: string, request: Request, options?: WriteOptions, target?: Pick<Target, "op" | "to">): Promise<any>;
+    protected _write(url: string, request: Request, options?: WriteOptions, target?: Pick<Target, "op" | "to" | "isShown">): Promise<any>;
     #private;
 }
 export type ReadOptions = {

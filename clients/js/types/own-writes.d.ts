@@ -10,8 +10,11 @@ export class OwnWrites {
 /**
  * `userChanges` is the count of the changes of the present user before the call.
  */
-export type OwnWrite = Edit & {
-    written: Promise<import("./writes.js").Written>;
+export type OwnWrite = (Edit | UnknownEdit) & {
+    written: Promise<{
+        revision: string;
+    }>;
     userChanges?: number;
 };
 import type { Edit } from "./edits.js";
+import type { UnknownEdit } from "./edits.js";
