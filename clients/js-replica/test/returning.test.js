@@ -27,7 +27,8 @@ for (const hasRoot of [false, true]) {
     await phone.tab(page);
     await base.meets(page);
     const status = await call(page, "status");
-    assert.deepEqual([status.key !== key, status.oldCopies, status.drafts, status.cutOff], [hasRoot, Number(hasRoot), 0, null]);
+    assert.deepEqual([status.key !== key, status.oldCopies, status.drafts, status.cutOff], [hasRoot, Number(hasRoot), Number(hasRoot), null]);
+    await call(page, "applyDrafts");
     await call(page, "add", "litres", 2);
     await call(page, "sync");
     await page.close();

@@ -254,7 +254,7 @@ for (const withKey of [true, false]) {
 }
 
 for (const withKey of [true, false]) {
-  test(`a replica brings back the records that a server has lost ${withKey ? "with" : "without"} its key`, async (t) => {
+  test(`a replica's drafts bring back the records that a server has lost ${withKey ? "with" : "without"} its key`, async (t) => {
     const office = await startOffice(t);
     const [assigned, phone] = [office.dispatcher.store("tech-ana"), await office.device(tokenOf("ana"))];
     const own = await phone.open();
@@ -268,6 +268,8 @@ for (const withKey of [true, false]) {
     cpSync(join(office.folder, "copy"), join(office.folder, "data"), { recursive: true });
     await office.start();
 
+    await eventually(async () => assert.notDeepEqual(await own.drafts(), []));
+    await own.applyDrafts();
     const orders = { o1: { site: "Dam", done: true }, o2: { site: "Mill", done: false } };
     await eventually(async () => assert.deepEqual(await assigned.get("orders"), orders));
     await own.sync();

@@ -60,8 +60,7 @@ impl Ledger<'_> {
             return Some(ControlRecord::Open {
                 author: self.key,
                 capability: Capability::default(),
-                // This tells replicas that the author is the root-key node. Any other first feed has the nonce 0.
-                nonce: log.number(),
+                nonce: 0,
             });
         }
         let is_open = |feed: &FeedId| log.grant(feed).is_some_and(|grant| grant.close.is_none());

@@ -22,7 +22,7 @@ pub struct OldReplica(Box<Replica>);
 /// The result of a comparison.
 #[derive(Default)]
 pub(crate) struct Differences {
-    /// The transactions that are reapplied, oldest first: ours, and those of the root-key node.
+    /// Our transactions that are reapplied, oldest first.
     pub(crate) again: Vec<(DraftId, Draft)>,
     /// The transactions that wait for a user's decision.
     pub(crate) drafts: Vec<(DraftId, Draft)>,
@@ -88,9 +88,7 @@ impl OldReplica {
         for ((FeedId { author, .. }, _), writes) in transactions {
             let is_revoked = old.feeds.is_revoked(&author) || new.feeds.is_revoked(&author);
             let is_safe = writes.iter().all(|write| write.is_safe);
-            let payloads = writes.iter().map(|write| &write.payload);
-            let is_due = author == old.key() || old.feeds.anyone_may_reapply(&author, payloads);
-            let (list, why) = match (is_revoked, is_safe && is_due) {
+            let (list, why) = match (is_revoked, is_safe && author == old.key()) {
                 (true, _) => (&mut differences.drafts, DraftCause::Revoked),
                 (false, true) => (&mut differences.again, DraftCause::Restored),
                 (false, false) => (&mut differences.drafts, DraftCause::Restored),

@@ -13,9 +13,9 @@ use dhlrs_store_core::request::Caller;
 use dhlrs_store_core::write::apply::Wrote;
 use dhlrs_wire::{DraftCause, Drafts, DraftsApplied, FIRST_SKIPPED_MAX, Refusal, RefusalKind};
 
-use crate::drafts::eligibility::{find_obstacles, find_remainders};
+use crate::drafts::eligibility::{find_obstacles, find_remainders, is_lost};
 use crate::drafts::moved_adds::move_adds;
-use crate::drafts::returned::{closing_shares, returned_drafts};
+use crate::drafts::returned::closing_shares;
 use crate::drafts::withdrawn::Withdrawn;
 use crate::membership::Standing;
 use crate::parts::drafts::{is_saved, join_deps};
@@ -120,31 +120,7 @@ pub(crate) fn process_withdrawn(recorder: &mut Recorder<'_, '_>) {
         let own = Caller::own(recorder.cx.state.config.node.clone());
         _ = apply_drafts(recorder, &own, true, |id| due.contains(id));
     }
-    reapply_for_root(recorder);
     repeat_undone(recorder);
-}
-
-/// Reapplies the withdrawn writes of the root-key node, which has lost them in a restore. Each field counts alone,
-/// because our own later edits of its records are still valid.
-fn reapply_for_root(recorder: &mut Recorder<'_, '_>) {
-    let replica = &*recorder.replica;
-    let is_lost = |id: &DraftId| {
-        let draft = replica.drafts.pending.get(id);
-        draft.is_some_and(|draft| {
-            let payloads = draft.events.iter().map(|event| &event.payload);
-            !draft.is_uncertain()
-                && !replica.own.wrote(id)
-                && replica.feeds.anyone_may_reapply(&id.0.author, payloads)
-        })
-    };
-    let remainders = find_remainders(replica, &recorder.cx.state.head.bag, is_lost);
-    let drafts = remainders.into_iter().flat_map(|(id, content)| {
-        let drafts = returned_drafts(id.0.author, DraftCause::Restored, content);
-        drafts.into_iter().map(move |(_, draft)| (id, draft))
-    });
-    for mut part in parts_of(drafts.collect()) {
-        reapply_part(recorder, &mut part);
-    }
 }
 
 /// Reapplies drafts, in the order in which they were written. With `newer`, a draft is skipped if a later write has
@@ -164,13 +140,22 @@ pub(crate) fn apply_drafts(
         left_out: 0,
         first_left_out: Vec::new(),
     };
+    let (bag, pending) = (&recorder.cx.state.head.bag, &replica.drafts.pending);
+    // A lost record must come back without undoing the edits that were made on top of it.
+    let trims =
+        |id: &DraftId| chooses(id) && pending.get(id).is_some_and(|own| is_lost(replica, own));
+    let mut remainders = BTreeMap::from_iter(find_remainders(replica, bag, trims));
     let mut chosen = Vec::new();
-    for (id, changed) in find_obstacles(replica, &recorder.cx.state.head.bag, chooses) {
-        let Some(draft) = replica.drafts.pending.get(&id) else {
+    for (id, changed) in find_obstacles(replica, bag, chooses) {
+        let Some(draft) = pending.get(&id) else {
             continue;
         };
         match changed.filter(|_| newer) {
-            None => chosen.push((id, draft.clone())),
+            None => {
+                let events = remainders.remove(&id);
+                let events = events.unwrap_or_else(|| draft.events.clone());
+                chosen.push((id, Draft { events, ..*draft }));
+            }
             Some(why) => {
                 let refusal = Refusal::new(RefusalKind::PreconditionFailed, why);
                 leave_out(&mut applied, draft.count(), refusal);
@@ -208,23 +193,7 @@ fn leave_out(applied: &mut DraftsApplied, writes: u64, refusal: Refusal) {
     }
 }
 
-/// Reapplies the transactions in `part`, and returns how many succeeded. Refused transactions, such as those
-/// outside the new grant, stay in `part`.
-pub(crate) fn reapply_part(
-    recorder: &mut Recorder<'_, '_>,
-    part: &mut Vec<(DraftId, Draft)>,
-) -> usize {
-    let caller = Caller::own(recorder.cx.state.config.node.clone());
-    let count = part.len();
-    let mut is_written = |drafts| write_drafts(recorder, &caller, drafts).is_ok();
-    if is_written(part.clone()) {
-        part.clear();
-    }
-    part.retain(|one| !is_written(vec![one.clone()]));
-    count - part.len()
-}
-
-fn write_drafts(
+pub(crate) fn write_drafts(
     recorder: &mut Recorder<'_, '_>,
     caller: &Caller,
     drafts: Vec<(DraftId, Draft)>,

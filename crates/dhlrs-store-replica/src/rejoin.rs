@@ -6,6 +6,7 @@
 use dhlrs_store_core::durable::draft::{Draft, DraftId};
 use dhlrs_store_core::durable::record::Merged;
 use dhlrs_store_core::port::{Output, Outputs};
+use dhlrs_store_core::request::Caller;
 use dhlrs_store_core::state::State;
 
 use crate::drafts::returned::arrived_drafts;
@@ -13,7 +14,7 @@ use crate::membership::Standing;
 use crate::old_replica::{Differences, OldReplica};
 use crate::parts::drafts::DraftSet;
 use crate::parts::feeds::Feeds;
-use crate::reapplication::{PART_BYTES, parts_of, reapply_part};
+use crate::reapplication::{PART_BYTES, parts_of, write_drafts};
 use crate::recorder::Recorder;
 use crate::replica::Replica;
 use crate::replica::merging::Incoming;
@@ -51,7 +52,8 @@ impl Rejoin {
     /// Drops an old replica's drafts once peers have delivered the same changes. The drop is logged, because a later
     /// write may overwrite those changes and so hide that they arrived.
     pub(crate) fn drop_arrived(&mut self, recorder: &mut Recorder<'_, '_>) {
-        let arrived = arrived_drafts(&recorder.replica.drafts, &recorder.replica.reducer);
+        // Withdrawn events are needed to recognise their copies until they are processed.
+        let arrived = arrived_drafts(recorder.replica, recorder.merges.has_withdrawn);
         for ids in arrived.chunks(PART_BYTES / size_of::<DraftId>()) {
             let replica = &mut *recorder.replica;
             replica.drafts.forget(&replica.reducer, ids);
@@ -123,6 +125,19 @@ impl Rejoin {
     fn next_old_replica(&self) -> Option<&OldReplica> {
         self.old_replicas.as_ref()?.last()
     }
+}
+
+/// Reapplies the transactions in `part`, and returns how many succeeded. Refused transactions, such as those
+/// outside the new grant, stay in `part`.
+fn reapply_part(recorder: &mut Recorder<'_, '_>, part: &mut Vec<(DraftId, Draft)>) -> usize {
+    let caller = Caller::own(recorder.cx.state.config.node.clone());
+    let count = part.len();
+    let mut is_written = |drafts| write_drafts(recorder, &caller, drafts).is_ok();
+    match is_written(part.clone()) {
+        true => part.clear(),
+        false => part.retain(|one| !is_written(vec![one.clone()])),
+    }
+    count - part.len()
 }
 
 fn keep_returned(recorder: &mut Recorder<'_, '_>, drafts: Vec<(DraftId, Draft)>) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, NodeId};
-use dhlrs_clock::{Dot, Stamp, VersionVector};
+use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{Event, FeedId, HomePath, Payload, TreeOp};
 use dhlrs_policy::MovedAdds;
 use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
@@ -82,27 +82,51 @@ impl DraftValidator<'_> {
         obstacle
     }
 
-    /// Returns the parts of a draft that no later write has superseded. Empty: such writes have left it no content.
-    fn remainder(&mut self, draft: &Draft) -> Vec<(Stamp, Payload)> {
-        let mut parts = Vec::new();
+    /// Returns the events of a draft without the fields that later writes have replaced. Empty: no content is left.
+    fn remainder(&mut self, draft: &Draft) -> Vec<Event> {
+        let is_lost = is_lost(self.replica, draft);
+        let (mut events, mut is_whole) = (Vec::new(), true);
         for event in draft.saying() {
-            match op_of(event) {
-                Some(op) => parts.extend(
-                    op.parts()
-                        .map(|own| (event, Payload::Tree(own.into_owned()))),
-                ),
-                None => parts.push((event, event.payload.clone())),
+            if !self.is_replaced(event, &event.payload, is_lost) {
+                events.push(event.clone());
+                continue;
             }
+            is_whole = false;
+            let parts = op_of(event).into_iter().flat_map(TreeOp::parts);
+            let parts = parts.map(|part| Payload::Tree(part.into_owned()));
+            let parts = parts.filter(|part| !self.is_replaced(event, part, is_lost));
+            events.extend(parts.map(|payload| Event {
+                payload,
+                deps: Vec::new(),
+                ..*event
+            }));
         }
-        let count = parts.len();
-        parts.retain(|(event, part)| self.obstacle(event, part).is_none());
-        // No write supersedes a Create.
-        let creates =
-            |(_, part): &(_, Payload)| matches!(part, Payload::Tree(TreeOp::Create { .. }));
-        if parts.len() < count && parts.iter().all(creates) {
-            return Vec::new();
+        // No write replaces a Create.
+        let creates = |event: &Event| matches!(op_of(event), Some(TreeOp::Create { .. }));
+        if !is_whole && events.iter().all(creates) {
+            events.clear();
         }
-        Vec::from_iter(parts.into_iter().map(|(event, part)| (event.stamp, part)))
+        events
+    }
+
+    /// Whether a later write has replaced the payload of a withdrawn event, or a part of it.
+    ///
+    /// For a [lost](is_lost) event, the writes of other replicas since the restore do not count, because they may be
+    /// copies of older lost events.
+    fn is_replaced(&mut self, event: &Event, payload: &Payload, is_lost: bool) -> bool {
+        let (true, Payload::Tree(op)) = (is_lost, payload) else {
+            return self.obstacle(event, payload).is_some();
+        };
+        let (replica, feed) = (self.replica, event.dot.feed);
+        let log = replica.feeds.control();
+        let closing = log.and_then(|log| log.record(log.grant(&feed)?.close?.number));
+        let restored_ms = closing.map_or(0, |record| record.claim().wall_ms);
+        let is_ignored = |other: &Logged| {
+            let may_be_copy = other.stamp.wall_ms() >= restored_ms
+                && ![feed.author, replica.key()].contains(&other.dot.feed.author);
+            may_be_copy || other.stamp < event.stamp || self.known.contains(&other.dot)
+        };
+        replica.reducer.changed_since(op, is_ignored).is_some()
     }
 
     /// Returns why the payload of a withdrawn event, or a part of it, cannot be reapplied, or `None` if it can be.
@@ -192,12 +216,21 @@ pub(crate) fn find_obstacles(
     validate(replica, bag, chooses, DraftValidator::first_obstacle)
 }
 
-/// For each chosen draft, returns the parts that no later write has superseded.
+/// Whether the draft is of another author, who has lost it in a restore and so will not reapply it.
+pub(crate) fn is_lost(replica: &Replica, draft: &Draft) -> bool {
+    let mut events = draft.events.iter();
+    draft.why == DraftCause::Restored
+        && replica.is_rooted()
+        && !draft.is_returned()
+        && events.all(|event| event.dot.feed.author != replica.key())
+}
+
+/// For each chosen draft, returns its events without the fields that later writes have replaced.
 pub(crate) fn find_remainders(
     replica: &Replica,
     bag: &Bag,
     chooses: impl Fn(&DraftId) -> bool,
-) -> Vec<(DraftId, Vec<(Stamp, Payload)>)> {
+) -> Vec<(DraftId, Vec<Event>)> {
     validate(replica, bag, chooses, DraftValidator::remainder)
 }
 

@@ -8,12 +8,13 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_codec::encoded_bytes;
 use dhlrs_feed::{Cell, Epoch, Event, EventId, FeedId, HomePath, Payload, RUN_BYTES_MAX, TreeOp};
 use dhlrs_identity::PublicKey;
-use dhlrs_reducer::{Attempt, Logged, Reducer, TRANSACTION_BYTES_MAX};
+use dhlrs_reducer::{Attempt, Logged, TRANSACTION_BYTES_MAX};
 use dhlrs_store_core::durable::draft::{Draft, DraftId, RETURNED};
 use dhlrs_wire::DraftCause;
 
-use crate::drafts::eligibility::added_to;
-use crate::parts::drafts::{DraftSet, op_of};
+use crate::drafts::eligibility::{added_to, is_lost};
+use crate::parts::drafts::op_of;
+use crate::replica::Replica;
 
 /// Maximum number of events in a returned draft. This is half the limit of a transaction, because a browser adds one
 /// event per counter total.
@@ -72,9 +73,11 @@ pub(crate) fn closing_shares(draft: &Draft) -> impl Iterator<Item = Payload> {
 }
 
 /// Lists the drafts from old replicas whose changes peers have since delivered, usually because the drafts' author
-/// has also reconnected.
-pub(crate) fn arrived_drafts(drafts: &DraftSet, reducer: &Reducer) -> Vec<DraftId> {
-    let mut returned = Vec::from_iter(drafts.pending.iter().filter(|(_, own)| own.is_returned()));
+/// has also reconnected. Also lists such [lost](is_lost) drafts, unless `keeps_lost` is set.
+pub(crate) fn arrived_drafts(replica: &Replica, keeps_lost: bool) -> Vec<DraftId> {
+    let (drafts, reducer) = (&replica.drafts, &replica.reducer);
+    let may_arrive = |own: &Draft| own.is_returned() || !keeps_lost && is_lost(replica, own);
+    let mut returned = Vec::from_iter(drafts.pending.iter().filter(|(_, own)| may_arrive(own)));
     if returned.is_empty() {
         return Vec::new();
     }

@@ -1,6 +1,6 @@
 //! The feeds and the control log that a replica knows.
 
-use dhlrs_feed::{AntiEntropy, ControlLog, FeedId, FeedLimits, FeedSet, Grant, Payload, StoreId};
+use dhlrs_feed::{AntiEntropy, ControlLog, FeedId, FeedLimits, FeedSet, Grant, StoreId};
 use dhlrs_identity::PublicKey;
 
 /// The feeds: a plain set while the log is read, and an exchange with peers afterwards.
@@ -59,19 +59,6 @@ impl Feeds {
     /// Returns the newest feed that the root-key node has opened for an author.
     pub(crate) fn newest_grant(&self, author: &PublicKey) -> Option<(&FeedId, &Grant)> {
         self.control()?.grants_of(author).next_back()
-    }
-
-    /// Whether any replica may write a lost transaction again: its author is or was the root-key node, and it emits
-    /// nothing. Two replicas that repeat an operation on the tree have the effect of one.
-    pub(crate) fn anyone_may_reapply<'a>(
-        &self,
-        author: &PublicKey,
-        mut payloads: impl Iterator<Item = &'a Payload>,
-    ) -> bool {
-        let first = self.control().and_then(|log| log.grants_of(author).next());
-        first.is_some_and(|(feed, grant)| grant.nonce == feed.epoch.number().saturating_sub(1))
-            && !self.is_revoked(author)
-            && !payloads.any(|payload| matches!(payload, Payload::Other { .. }))
     }
 
     pub(crate) fn is_revoked(&self, key: &PublicKey) -> bool {

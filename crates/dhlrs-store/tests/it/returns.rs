@@ -7,11 +7,13 @@ use dhlrs_feed::Capability;
 use dhlrs_store::{PastReader, RejoinProgress};
 use dhlrs_wire::{ControlRequest, DraftCause, EventAction, OtherEvent, Request};
 
-use crate::bench::{intent, local, path, resolvers, set};
+use crate::bench::{intent, local, path, set};
 use crate::drafts;
 use crate::kept_conflicts::{compact, conflicts, in_conflict};
 use crate::mesh::{Mesh, key};
 use crate::rooted::let_the_root_mark;
+
+mod lost_writes;
 
 pub(crate) fn author(at: usize) -> u8 {
     u8::try_from(at + 1).unwrap()
@@ -150,77 +152,6 @@ fn own_writes_return_and_those_of_others_are_drafts_until_they_arrive() {
     assert!(mesh.drafted(anna).is_empty() && mesh.drafted(ben).is_empty());
 }
 
-/// The base writes and removes records that the backup lacks, and the first phone edits one of them.
-fn assign_orders(mesh: &mut Mesh) {
-    for name in ["dam", "mill", "quay"] {
-        let order = BTreeMap::from([("site", name), ("state", "open")]);
-        let order = Edit::set_from(path(&format!("orders.{name}")), &order).unwrap();
-        mesh.nodes[0].write(vec![order.into()]).unwrap();
-    }
-    mesh.nodes[0].set("orders.mill.state", "urgent");
-    mesh.nodes[0].remove("wells.west");
-    mesh.nodes[0].add("litres", 7).unwrap();
-    mesh.settle();
-    mesh.nodes[1].set("orders.dam.state", "done");
-    mesh.nodes[1].remove("orders.quay");
-    mesh.settle();
-}
-
-#[track_caller]
-fn assert_has_orders(mesh: &mut Mesh, phones: [usize; 2]) {
-    let expected = [
-        ("orders.dam.site", "dam"),
-        ("orders.dam.state", "done"),
-        ("orders.mill.site", "mill"),
-        ("orders.mill.state", "urgent"),
-        ("orders.quay.site", ""),
-        ("litres", "12"),
-    ];
-    for (path, value) in expected {
-        assert_eq!(mesh.at_base(path).trim_matches('"'), value, "{path}");
-    }
-    assert!(conflicts(&mut mesh.nodes[0]).is_empty());
-    for phone in phones {
-        mesh.restart(phone);
-        mesh.settle();
-        assert_eq!(mesh.drafted(phone), [""; 0], "{phone}");
-    }
-}
-
-#[test]
-fn a_replica_that_rejoins_restores_the_lost_writes_of_the_base() {
-    let mut mesh = cut_off(assign_orders);
-    let phones = [1, 2].map(|phone| mesh.bring_back(phone));
-    assert_has_orders(&mut mesh, phones);
-}
-
-#[test]
-fn replicas_that_are_not_cut_off_restore_the_lost_writes_of_the_base() {
-    for is_together in [false, true] {
-        let mut mesh = Mesh::around_root(3);
-        mesh.nodes[0].set("wells.west.depth", 10);
-        mesh.nodes[1].add("litres", 5).unwrap();
-        mesh.settle();
-        let backup = mesh.nodes[0].disk.clone();
-        assign_orders(&mut mesh);
-        mesh.cut(0, 1);
-        mesh.cut(0, 2);
-        mesh.restore_base(&backup);
-        mesh.adopt_head();
-        mesh.settle();
-        for phone in [1, 2] {
-            mesh.link(0, phone);
-            if !is_together {
-                mesh.settle();
-            }
-        }
-        mesh.settle();
-        assert_has_orders(&mut mesh, [1, 2]);
-        assert_eq!(mesh.at_base("wells.west.depth"), "");
-        mesh.assert_equal();
-    }
-}
-
 #[test]
 fn a_draft_of_another_author_stays_while_one_of_its_fields_has_no_later_write() {
     let mut mesh = Mesh::around_root(3);
@@ -237,31 +168,6 @@ fn a_draft_of_another_author_stays_while_one_of_its_fields_has_no_later_write() 
         mesh.settle();
         assert_eq!(mesh.drafted(2).len(), count, "{field}");
     }
-}
-
-#[test]
-fn a_second_key_of_the_base_is_known_as_that_of_the_root_key_node() {
-    let mut mesh = Mesh::around_root(2);
-    let restart = |mesh: &mut Mesh, restored| {
-        let mut config = mesh.config(1);
-        let replication = config.replication.as_mut().unwrap();
-        replication.keys = mesh.config(7).replication.unwrap().keys;
-        replication.first_key = Some(key(1));
-        config.restored = restored;
-        mesh.nodes[0].restart_as(config, resolvers());
-    };
-    mesh.cut(0, 1);
-    restart(&mut mesh, false);
-    mesh.meet(&[0, 1]);
-    let backup = mesh.nodes[0].disk.clone();
-    mesh.nodes[0].set("plan", 1);
-    mesh.meet(&[0, 1]);
-    mesh.nodes[0].disk = backup;
-    restart(&mut mesh, true);
-    mesh.adopt_head();
-    mesh.settle();
-    mesh.meet(&[0, 1]);
-    assert_eq!(mesh.at_base("plan"), "1");
 }
 
 #[test]

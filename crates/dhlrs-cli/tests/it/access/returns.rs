@@ -70,6 +70,13 @@ fn a_node_on_the_other_side_of_a_fork_returns_under_its_name() {
     until("the file arrives", || {
         office.run("fetch //prices/figs -").out == "pixels"
     });
+    assert!(
+        office
+            .at(&kiosk, "drafts list //prices")
+            .out
+            .contains("jam")
+    );
+    office.at(&kiosk, "drafts apply //prices").ok();
     office.gets("jam 3");
     assert!(!office.run("access list").ok().contains(&old_key));
     assert!(office.run("control show //prices").ok().contains("evicted"));
