@@ -66,7 +66,7 @@ fn a_node_on_the_other_side_of_a_fork_returns_under_its_name() {
     says(&invited, 0, &["lets that replica rejoin"]);
     office.refuses("other", invited.out.trim(), "has the name");
     kiosk.kill();
-    let _kiosk = office.join("kiosk", invited.out.trim());
+    let kiosk = office.join("kiosk", invited.out.trim());
     until("the file arrives", || {
         office.run("fetch //prices/figs -").out == "pixels"
     });
