@@ -1,6 +1,6 @@
 //! Parses the values of `--store`, `--allow`, `--resolve`, `--forward`, `--publish` and `--consume`.
 
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::{fmt::Display, path::PathBuf, str::FromStr, time::Duration};
 
 use dhlrs::ForwardMode;
 use dhlrs::transport::TransportUrl;
@@ -171,27 +171,26 @@ impl FromStr for StoreOption {
         } else {
             HINT
         };
-        let name = name
-            .parse()
-            .map_err(|cause| usage(text, format!("in `{name}`: {cause}"), hint))?;
-        let rules = kind.strip_prefix("rules:");
-        let mirror = kind.strip_prefix("mirror:");
-        if rules.is_some() || mirror.is_some() {
-            return Ok(Self {
-                name,
-                kind: StoreKind::Owned,
-                topics: Vec::new(),
-                fetches_attachments: false,
-                shares_principals: false,
-                rules: rules.map(|own| rules_option(text, own)).transpose()?,
-                mirror: mirror.map(|own| mirror_option(text, own)).transpose()?,
-                persistence: Persistence::Synced,
-            });
-        }
-        let (kind, options) = match kind.split_once(',') {
-            Some((kind, options)) => (kind, Some(options)),
-            None => (kind, None),
+        let mut store = Self {
+            name: parse_part(text, name, hint)?,
+            kind: StoreKind::Owned,
+            topics: Vec::new(),
+            fetches_attachments: false,
+            shares_principals: false,
+            rules: None,
+            mirror: None,
+            persistence: Persistence::Synced,
         };
+        if let Some(rules) = kind.strip_prefix("rules:") {
+            store.rules = Some(rules_option(text, rules)?);
+            return Ok(store);
+        }
+        if let Some(mirror) = kind.strip_prefix("mirror:") {
+            store.mirror = Some(mirror_option(text, mirror)?);
+            return Ok(store);
+        }
+        let mut options = kind.split(',');
+        let kind = options.next().unwrap_or_default();
         if !["owned", "replicated"].contains(&kind) {
             return Err(usage(
                 text,
@@ -200,29 +199,23 @@ impl FromStr for StoreOption {
             ));
         }
         let is_replicated = kind == "replicated";
-        let (mut root, mut retains_all, mut fetches_attachments) = (None, false, false);
-        let mut shares_principals = false;
-        let mut topics = Vec::new();
-        let mut persistence = Persistence::Synced;
-        for option in options.into_iter().flat_map(|options| options.split(',')) {
+        let (mut root, mut retains_all) = (None, false);
+        for option in options {
             if !is_replicated && let Some(asked) = persistence_option(text, option)? {
-                if std::mem::replace(&mut persistence, asked) != Persistence::Synced {
-                    let why = "a store can have only one of `memory` and `sync=`".to_owned();
+                if std::mem::replace(&mut store.persistence, asked) != Persistence::Synced {
+                    let why = "a store can have only one of `memory` and `sync=`";
                     return Err(usage(text, why, HINT));
                 }
                 continue;
             }
             match option.split_once('=').filter(|_| is_replicated) {
                 Some(("retain", "all")) => retains_all = true,
-                Some(("attachments", "all")) => fetches_attachments = true,
-                Some(("principals", "shared")) => shares_principals = true,
-                Some(("topic", url)) => topics.push(topic_url(text, url, HINT)?),
+                Some(("attachments", "all")) => store.fetches_attachments = true,
+                Some(("principals", "shared")) => store.shares_principals = true,
+                Some(("topic", url)) => store.topics.push(topic_url(text, url, HINT)?),
                 Some(("root", key)) => {
-                    let key = key.parse().map_err(|cause| {
-                        let hint = "root= requires a key: `dhlrs key --identity FILE` creates one and prints it";
-                        usage(text, format!("in `{key}`: {cause}"), hint)
-                    })?;
-                    root = Some(key);
+                    let hint = "root= requires a key: `dhlrs key --identity FILE` creates one and prints it";
+                    root = Some(parse_part(text, key, hint)?);
                 }
                 _ => {
                     let why = format!("stores of the kind `{kind}` have no option `{option}`");
@@ -244,20 +237,10 @@ impl FromStr for StoreOption {
                 }
             }
         }
-        let kind = match is_replicated {
-            true => StoreKind::Replicated { root, retains_all },
-            false => StoreKind::Owned,
-        };
-        Ok(Self {
-            name,
-            kind,
-            topics,
-            fetches_attachments,
-            shares_principals,
-            rules: None,
-            mirror: None,
-            persistence,
-        })
+        if is_replicated {
+            store.kind = StoreKind::Replicated { root, retains_all };
+        }
+        Ok(store)
     }
 }
 
@@ -282,10 +265,7 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         .and_then(|(rest, option)| Some((rest, option.split_once('=')?)))
     {
         match (name, value) {
-            ("reacts", _) => {
-                let wrong = |cause| usage(text, format!("in `{value}`: {cause}"), HINT);
-                reacts = Some(value.parse::<Reacts>().map_err(wrong)?);
-            }
+            ("reacts", _) => reacts = Some(parse_part(text, value, HINT)?),
             ("brake" | "pace", number) => {
                 let number = number.parse();
                 let number =
@@ -308,7 +288,7 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         file = rest;
     }
     if file.is_empty() {
-        return Err(usage(text, "the file name is missing".to_owned(), HINT));
+        return Err(usage(text, "the file name is missing", HINT));
     }
     Ok(RulesOption {
         file: file.into(),
@@ -321,9 +301,8 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
 fn mirror_option(text: &str, mut original: &str) -> Result<MirrorOption, Failure> {
     const HINT: &str = "write NAME=mirror:MACHINE/PROCESS/STORE[/PATH], followed by any of ,or=MACHINE/PROCESS/STORE \
                         ,every=DURATION";
-    let wrong = |part: &str, cause: &dyn std::fmt::Display| {
-        usage(text, format!("in `{part}`: {cause}"), HINT)
-    };
+    let wrong =
+        |part: &str, cause: &dyn Display| usage(text, format!("in `{part}`: {cause}"), HINT);
     let (mut or, mut every) = (Vec::new(), Duration::ZERO);
     // Split from the right, because a path may contain commas.
     while let Some((rest, (name, value))) = original
@@ -363,7 +342,7 @@ impl FromStr for FunctionOption {
             }),
             _ => Err(usage(
                 text,
-                "the name, or the program or URL, is missing".to_owned(),
+                "the name, or the program or URL, is missing",
                 HINT,
             )),
         }
@@ -393,12 +372,7 @@ impl FromStr for Allow {
         let key = key
             .parse()
             .map_err(|cause| usage(text, format!("{cause}"), HINT))?;
-        let name = name
-            .map(|name| {
-                name.parse()
-                    .map_err(|cause| usage(text, format!("in `{name}`: {cause}"), HINT))
-            })
-            .transpose()?;
+        let name = name.map(|name| parse_part(text, name, HINT)).transpose()?;
         Ok(Self { key, name })
     }
 }
@@ -471,21 +445,19 @@ impl FromStr for Forward {
         if rest.starts_with("from=") {
             return Err(usage(
                 text,
-                "the only start is `from=now`, given once".to_owned(),
+                "the only start is `from=now`, given once",
                 HINT,
             ));
         }
         if matches!(rest.split_once(','), Some(("exact" | "keep", _))) {
             return Err(usage(
                 text,
-                "a forward can have only one of `exact` and `keep`".to_owned(),
+                "a forward can have only one of `exact` and `keep`",
                 HINT,
             ));
         }
         let (store, pattern, address) = sides(rest, HINT)?;
-        let address = address
-            .parse()
-            .map_err(|cause| usage(text, format!("in `{address}`: {cause}"), HINT))?;
+        let address = parse_part(text, address, HINT)?;
         Ok(Self {
             store,
             pattern,
@@ -531,13 +503,10 @@ pub(crate) fn is_mqtt(scheme: &str) -> bool {
 
 // Splits `STORE/PATTERN=ADDRESS`.
 fn sides<'a>(text: &'a str, hint: &str) -> Result<(StoreName, Pattern, &'a str), Failure> {
-    let end =
-        first_equals(text).ok_or_else(|| usage(text, "`=ADDRESS` is missing".to_owned(), hint))?;
+    let end = first_equals(text).ok_or_else(|| usage(text, "`=ADDRESS` is missing", hint))?;
     let (left, address) = (&text[..end], &text[end + 1..]);
     let (store, pattern) = left.split_once('/').unwrap_or((left, ""));
-    let store = store
-        .parse()
-        .map_err(|cause| usage(text, format!("in `{store}`: {cause}"), hint))?;
+    let store = parse_part(text, store, hint)?;
     let pattern = Pattern::parse(pattern)
         .map_err(|cause| usage(text, format!("in `{pattern}`: {cause}"), hint))?;
     Ok((store, pattern, address))
@@ -561,6 +530,16 @@ fn first_equals(text: &str) -> Option<usize> {
     None
 }
 
-pub(crate) fn usage(text: &str, why: String, hint: &str) -> Failure {
+pub(crate) fn usage(text: &str, why: impl Display, hint: &str) -> Failure {
     Failure::new(FailureKind::Usage, format!("`{text}`: {why}")).hint(hint)
+}
+
+/// Parses `part` of the option `text`. The error quotes both.
+pub(crate) fn parse_part<T>(text: &str, part: &str, hint: &str) -> Result<T, Failure>
+where
+    T: FromStr,
+    T::Err: Display,
+{
+    part.parse::<T>()
+        .map_err(|cause| usage(text, format!("in `{part}`: {cause}"), hint))
 }

@@ -6,7 +6,7 @@ use dhlrs_path::StoreName;
 use dhlrs_store::Check;
 
 use crate::error::Failure;
-use crate::values::binding::usage;
+use crate::values::binding::{parse_part, usage};
 
 /// An invariant, written as `STORE/PATTERN: FORMULA`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,9 +45,7 @@ impl FromStr for CheckOption {
             .ok_or_else(|| wrong("the store name is missing".to_owned()))?;
         Check::parse(pattern, formula).map_err(|cause| wrong(cause.to_string()))?;
         Ok(Self {
-            store: store
-                .parse()
-                .map_err(|cause| wrong(format!("in `{store}`: {cause}")))?,
+            store: parse_part(text, store, HINT)?,
             pattern: pattern.to_owned(),
             formula: formula.to_owned(),
         })

@@ -33,7 +33,7 @@ impl FromStr for FunctionSettings {
     fn from_str(text: &str) -> Result<Self, Failure> {
         const HINT: &str = "write NAME:OPTION,…, such as sms:timeout=20s,tries=3; the other options are \
          expires=DURATION, at-once=N and ordered";
-        let wrong = |why: &str| usage(text, why.to_owned(), HINT);
+        let wrong = |why: &str| usage(text, why, HINT);
         let count = |option: &str, value: &str, max: u32| {
             let count = value.parse().ok().filter(|count| (1..=max).contains(count));
             count.ok_or_else(|| wrong(&format!("{option} must be a number from 1 to {max}")))
@@ -86,7 +86,7 @@ impl FromStr for FunctionArgument {
         const HINT: &str = "write NAME:ARGUMENT, once for each argument: sms:--urgent";
         let (name, argument) = text
             .split_once(':')
-            .ok_or_else(|| usage(text, "the name is missing".to_owned(), HINT))?;
+            .ok_or_else(|| usage(text, "the name is missing", HINT))?;
         Ok(Self {
             name: name.to_owned(),
             argument: argument.to_owned(),

@@ -6,7 +6,7 @@ use dhlrs_path::StoreName;
 use dhlrs_store::IndexedField;
 
 use crate::error::Failure;
-use crate::values::binding::usage;
+use crate::values::binding::{parse_part, usage};
 
 /// An index definition, written as `STORE/BAG.*:FIELD`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,9 +35,7 @@ impl FromStr for IndexOption {
         let pattern = format!("{bag}*");
         IndexedField::parse(&pattern, field).map_err(|cause| wrong(cause.to_string()))?;
         Ok(Self {
-            store: store
-                .parse()
-                .map_err(|cause| wrong(format!("in `{store}`: {cause}")))?,
+            store: parse_part(text, store, HINT)?,
             pattern,
             field: field.to_owned(),
         })

@@ -6,6 +6,7 @@ use dhlrs_bag::{Bytes, LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
 use dhlrs_json::document::Document;
 
 use crate::error::{Failure, FailureKind};
+use crate::values::target::shown;
 
 /// The values of `--type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
@@ -207,12 +208,7 @@ fn no_scalar(text: &str) -> Failure {
 
 // Builds the error for an invalid value. Long input is truncated in the message.
 fn bad(text: &str, why: String) -> Failure {
-    const SHOWN_CHARS_MAX: usize = 60;
-    let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-    if shown.len() < text.len() {
-        shown.push('…');
-    }
-    Failure::new(FailureKind::BadValue, format!("`{shown}` {why}"))
+    Failure::new(FailureKind::BadValue, format!("`{}` {why}", shown(text)))
 }
 
 /// Parses a VALUE given with `--type json`.

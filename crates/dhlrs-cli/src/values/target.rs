@@ -200,7 +200,7 @@ fn split(text: &str) -> Result<(StoreTarget, &str), Failure> {
 const SHOWN_CHARS_MAX: usize = 60;
 
 // Truncates long input for display.
-fn shown(text: &str) -> String {
+pub(super) fn shown(text: &str) -> String {
     let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
     if shown.len() < text.len() {
         shown.push('…');

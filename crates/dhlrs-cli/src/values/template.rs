@@ -40,12 +40,12 @@ impl FromStr for ServedStore {
         let (name, kind) = text.split_once('=').unwrap_or((text, "owned"));
         if name.contains('{') && name.ends_with('}') && kind.starts_with("replicated") {
             let why = "a claim belongs in the --http-jwt file, and its template ends with a star";
-            return Err(usage(text, why.to_owned(), HINT));
+            return Err(usage(text, why, HINT));
         }
         if !name.contains('*') {
             return text.parse().map(|store| Self::One(Box::new(store)));
         }
-        let wrong = |why: &str| usage(text, why.to_owned(), HINT);
+        let wrong = |why: &str| usage(text, why, HINT);
         let mut options = kind.split(',');
         if options.next() != Some("replicated") {
             return Err(wrong("the stores of a template must be replicated"));
