@@ -85,7 +85,7 @@ fn checked(file: &FilePath, encoding: Option<TextEncoding>) -> Result<Rules, Fai
     Ok(rules)
 }
 
-fn warn(file: &FilePath, rules: &Rules) {
+pub(crate) fn warn(file: &FilePath, rules: &Rules) {
     for warning in rules.warnings() {
         note(&format!("{}:{warning}", file.display()));
     }

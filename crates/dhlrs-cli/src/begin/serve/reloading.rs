@@ -106,13 +106,11 @@ impl Reloading {
 }
 
 fn tokens(file: &Path) -> Result<Tokens, Failure> {
-    Tokens::read(file).map_err(|cause| bad_tokens(file, &cause))
-}
-
-fn bad_tokens(file: &Path, cause: &dhlrs::http::TokensError) -> Failure {
-    Failure::new(FailureKind::BadConfig, cause.to_string())
-        .at(file.display())
-        .hint("the file must have mode 0600 (`chmod 600 FILE`; in Kubernetes, `defaultMode: 0440` with `fsGroup`), and lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`")
+    Tokens::read(file).map_err(|cause| {
+        Failure::new(FailureKind::BadConfig, cause.to_string())
+            .at(file.display())
+            .hint("the file must have mode 0600 (`chmod 600 FILE`; in Kubernetes, `defaultMode: 0440` with `fsGroup`), and lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`")
+    })
 }
 
 fn jwt(args: &ServeArgs) -> Result<Option<(Jwt, PathBuf)>, Failure> {

@@ -8,8 +8,7 @@ use dhlrs_rules::Rules;
 
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
-use crate::output::notes::note;
-use crate::rules::rule_file;
+use crate::rules::{rule_file, warn};
 use crate::values::binding::{MirrorOption, Persistence, RulesOption, StoreKind, StoreOption};
 use crate::values::template::TemplateOption;
 
@@ -95,24 +94,13 @@ pub(super) fn stores(args: &ServeArgs) -> Result<Vec<StoreOptions>, Failure> {
         kinds.extend(default.map(|name| (name, StoreKind::Owned)));
     }
     let names: BTreeSet<&StoreName> = kinds.keys().chain(&strong).collect();
-    let resolves = args
-        .resolve
-        .iter()
-        .map(|resolve| ("--resolve", &resolve.store));
-    let forwards = args
-        .forward
-        .iter()
-        .map(|forward| ("--forward", &forward.store));
-    let published = args.publish.iter();
-    let published = published.map(|topic| ("--publish", &topic.store));
-    let consumed = args.consume.iter();
-    let consumed = consumed.map(|topic| ("--consume", &topic.store));
+    let resolves = args.resolve.iter().map(|own| ("--resolve", &own.store));
     if let Some((flag, store)) = resolves
-        .chain(forwards)
-        .chain(published)
-        .chain(consumed)
-        .chain(args.index.iter().map(|index| ("--index", &index.store)))
-        .chain(args.check.iter().map(|check| ("--check", &check.store)))
+        .chain(args.forward.iter().map(|own| ("--forward", &own.store)))
+        .chain(args.publish.iter().map(|own| ("--publish", &own.store)))
+        .chain(args.consume.iter().map(|own| ("--consume", &own.store)))
+        .chain(args.index.iter().map(|own| ("--index", &own.store)))
+        .chain(args.check.iter().map(|own| ("--check", &own.store)))
         .find(|(_, store)| !names.contains(store))
     {
         let known: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
@@ -142,9 +130,7 @@ fn ruled(name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure>
         Failure::new(FailureKind::BadInput, format!("{mistakes}"))
             .hint("`dhlrs rules check FILE` checks rules without a node")
     })?;
-    for warning in checked.warnings() {
-        note(&format!("{file}:{warning}"));
-    }
+    warn(&rules.file, &checked);
     let mut options = StoreOptions::rules(name.as_str(), &text);
     if let Some(reacts) = &rules.reacts {
         options = options.reacts(&reacts.to_string());
@@ -217,33 +203,18 @@ pub(super) fn with_bindings(
     if let Some(bytes) = args.backlog_max {
         options = options.backlog_bytes_max(bytes);
     }
-    for index in args
-        .index
-        .iter()
-        .filter(|index| index.store.as_str() == name)
-    {
+    let is_here = |store: &StoreName| store.as_str() == name;
+    for index in args.index.iter().filter(|own| is_here(&own.store)) {
         options = options.index(&index.pattern, &index.field);
     }
-    for check in args
-        .check
-        .iter()
-        .filter(|check| check.store.as_str() == name)
-    {
+    for check in args.check.iter().filter(|own| is_here(&own.store)) {
         options = options.check(&check.pattern, &check.formula);
     }
-    for resolve in args
-        .resolve
-        .iter()
-        .filter(|resolve| resolve.store.as_str() == name)
-    {
+    for resolve in args.resolve.iter().filter(|own| is_here(&own.store)) {
         let cache_ms = i64::try_from(resolve.cache.as_millis()).unwrap_or(i64::MAX);
         options = options.resolve(resolve.pattern.as_str(), &resolve.address, cache_ms);
     }
-    for forward in args
-        .forward
-        .iter()
-        .filter(|forward| forward.store.as_str() == name)
-    {
+    for forward in args.forward.iter().filter(|own| is_here(&own.store)) {
         let pattern = forward.pattern.as_str();
         let address = forward.address.to_string();
         options = match &forward.records {
@@ -254,22 +225,14 @@ pub(super) fn with_bindings(
             options = options.starting_now();
         }
     }
-    let replicated = args.stores().filter(|store| store.name.as_str() == name);
+    let replicated = args.stores().filter(|store| is_here(&store.name));
     for url in replicated.flat_map(|store| &store.topics) {
         options = options.topic(&url.to_string());
     }
-    for topic in args
-        .publish
-        .iter()
-        .filter(|topic| topic.store.as_str() == name)
-    {
+    for topic in args.publish.iter().filter(|own| is_here(&own.store)) {
         options = options.publish(topic.pattern.as_str(), &topic.url.to_string());
     }
-    for topic in args
-        .consume
-        .iter()
-        .filter(|topic| topic.store.as_str() == name)
-    {
+    for topic in args.consume.iter().filter(|own| is_here(&own.store)) {
         options = options.consume(topic.pattern.as_str(), &topic.url.to_string());
     }
     options
