@@ -1,6 +1,8 @@
 //! The commands for resolved values: `refresh`, `invalidate` and `materialise`.
 
+use dhlrs::{StoreHandle, builders::WriteBuilder};
 use dhlrs_bag::formats::text_to_json;
+use dhlrs_path::Path;
 
 use crate::client::Client;
 use crate::command::EditArgs;
@@ -28,34 +30,17 @@ pub(crate) async fn refresh(
     Ok(Exit::Done)
 }
 
-pub(crate) async fn invalidate(
+/// Runs `invalidate` or `materialise`; `edit` is the method of the store.
+pub(crate) async fn write(
     client: &Client,
     args: EditArgs,
+    edit: fn(&StoreHandle, Path<'static>) -> WriteBuilder,
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let done = client
-        .store(&args.target.store)
-        .invalidate(args.target.path.clone())
-        .timeout(client.timeout())
-        .await?;
-    out.line(&written(&address.to_string(), done.revision, json))?;
-    Ok(Exit::Done)
-}
-
-pub(crate) async fn materialise(
-    client: &Client,
-    args: EditArgs,
-    json: bool,
-    out: &mut Output,
-) -> Result<Exit, Failure> {
-    let address = client.address(&args.target);
-    let done = client
-        .store(&args.target.store)
-        .materialise(args.target.path.clone())
-        .timeout(client.timeout())
-        .await?;
+    let write = edit(&client.store(&args.target.store), args.target.path);
+    let done = write.timeout(client.timeout()).await?;
     out.line(&written(&address.to_string(), done.revision, json))?;
     Ok(Exit::Done)
 }

@@ -28,7 +28,7 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
             // The store is reported again after its log is truncated. Skip this first report, to print only one JSON
             // object per store.
             true if args.cut && has_tail(store) => return Ok(()),
-            true => verified_json(store).to_string(),
+            true => store_json(store).to_string(),
             false => verified_text(store),
         };
         bar.suspend(|| out.line(&text).and_then(|()| out.flush()))
@@ -133,17 +133,6 @@ fn verified_text(store: &VerifiedStore) -> String {
         (None, Some(tail)) => format!("{text}\n{}", tail_text(name, tail)),
         (None, None) => text,
     }
-}
-
-fn verified_json(store: &VerifiedStore) -> Value {
-    let mut object = store_json(store);
-    let kept = store.cut.as_ref().map(|cut| cut.kept.as_path());
-    object["tail"] = store
-        .found
-        .loose_tail
-        .as_ref()
-        .map_or(Value::Null, |tail| tail_json(tail, kept));
-    object
 }
 
 fn store_text(verified: &VerifiedStore) -> String {
@@ -257,6 +246,7 @@ fn store_json(verified: &VerifiedStore) -> Value {
         Repair::Leftover { path } => Some(json!({ "file": path.display().to_string() })),
         _ => None,
     });
+    let kept = verified.cut.as_ref().map(|cut| cut.kept.as_path());
     json!({
         "store": store,
         "ok": damage(verified).next().is_none() && !verified.is_incomplete,
@@ -272,5 +262,6 @@ fn store_json(verified: &VerifiedStore) -> Value {
         "spool_bytes": spool.bytes,
         "damaged": damage(verified).map(damaged).collect::<Vec<_>>(),
         "unfinished": unfinished.collect::<Vec<_>>(),
+        "tail": verified.found.loose_tail.as_ref().map(|tail| tail_json(tail, kept)),
     })
 }

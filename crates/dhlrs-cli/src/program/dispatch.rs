@@ -1,5 +1,6 @@
 //! Dispatches each command to its handler.
 
+use dhlrs::StoreHandle;
 use tokio::signal::ctrl_c;
 
 use crate::arguments::misplaced::check_order;
@@ -217,9 +218,13 @@ async fn run(
         Command::Rm(args) => edit::rm(client, args, json, out).await,
         Command::Mv(args) => edit::mv(client, args, json, out).await,
         Command::Rename(args) => edit::rename(client, args, json, out).await,
-        Command::Invalidate(args) => resolved::invalidate(client, args, json, out).await,
+        Command::Invalidate(args) => {
+            resolved::write(client, args, StoreHandle::invalidate, json, out).await
+        }
         Command::Refresh(args) => resolved::refresh(client, args, json, out).await,
-        Command::Materialise(args) => resolved::materialise(client, args, json, out).await,
+        Command::Materialise(args) => {
+            resolved::write(client, args, StoreHandle::materialise, json, out).await
+        }
         Command::Watch(args) => watch::watch(client, args, json, out).await,
         Command::Import(args) => import::import(client, args, json, out).await,
         Command::Export(args) if args.follow => follow::export(client, &args, json, out).await,

@@ -11,7 +11,6 @@ use crate::error::{Exit, Failure};
 use crate::output::Output;
 use crate::output::notes::{note, remark};
 use crate::read::reports::remark_reports;
-use crate::values::target::PatternTarget;
 
 const HINT: &str = "`dhlrs query --help` has examples";
 
@@ -83,34 +82,21 @@ async fn print_page(
     Ok(())
 }
 
-pub(crate) fn chosen(
+pub(crate) fn with_choice(
     client: &Client,
-    target: &PatternTarget,
+    search: SearchBuilder,
     choice: &ChoiceArgs,
 ) -> SearchBuilder {
-    with_choice(
-        client,
-        client.store(&target.store).search(&target.pattern),
-        choice,
-    )
-}
-
-fn with_choice(client: &Client, search: SearchBuilder, choice: &ChoiceArgs) -> SearchBuilder {
     let mut search = search.timeout(client.timeout());
-    search = choice
-        .filters
-        .iter()
-        .fold(search, |search, text| search.filter(text));
-    search = choice
-        .sort
-        .iter()
-        .fold(search, |search, text| search.sort(text));
-    search = choice
-        .arguments
-        .iter()
-        .fold(search, |search, (name, value)| {
-            search.argument(name, value.clone())
-        });
+    for expression in &choice.filters {
+        search = search.filter(expression);
+    }
+    for expression in &choice.sort {
+        search = search.sort(expression);
+    }
+    for (name, value) in &choice.arguments {
+        search = search.argument(name, value.clone());
+    }
     search = choice.limit.into_iter().fold(search, SearchBuilder::limit);
     if choice.desc {
         search.descending()

@@ -8,7 +8,7 @@ use crate::command::{ChoiceArgs, RemoveArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
-use crate::read::search::{chosen, print_all, refused, remark_notes};
+use crate::read::search::{print_all, refused, remark_notes, with_choice};
 use crate::render::counted;
 use crate::values::target::{PatternTarget, WatchTarget};
 
@@ -48,7 +48,8 @@ pub(crate) async fn remove(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let search = chosen(client, target, &args.choice);
+    let search = client.store(&target.store).search(&target.pattern);
+    let search = with_choice(client, search, &args.choice);
     if args.dry_run {
         let line = |hit: &Hit| {
             if json {
