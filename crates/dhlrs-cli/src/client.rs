@@ -18,10 +18,10 @@ use dhlrs::{Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreGroup, St
 use dhlrs_link::EndingKind;
 use dhlrs_path::{Address, NodeName};
 use dhlrs_wire::RefusalKind;
-use dhlrs_wire::access::{AdminReply, AdminRequest, StorePrefix};
+use dhlrs_wire::access::{AdminReply, AdminRequest, KeyLine, StorePrefix};
 
 use crate::command::{ClientArgs, URL_VARIABLE, named_url};
-use crate::error::refusal::is_broker;
+use crate::error::refusal::{is_broker, unexpected_reply};
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
 use crate::output::progress::show_waiting;
@@ -187,6 +187,14 @@ impl Client {
             }
             _ => cause.into(),
         })
+    }
+
+    /// Fetches the lines of the node's access file.
+    pub(crate) async fn access_lines(&self) -> Result<Vec<KeyLine>, Failure> {
+        match self.administer(AdminRequest::List).await? {
+            AdminReply::Lines(lines) => Ok(lines),
+            _ => Err(unexpected_reply()),
+        }
     }
 
     /// Closes the connection gracefully. Acknowledged writes are safe even if closing fails.

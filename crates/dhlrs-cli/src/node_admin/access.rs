@@ -112,10 +112,7 @@ fn check_grants(change: &AccessChange) -> Result<(), Failure> {
 }
 
 async fn list(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let AdminReply::Lines(lines) = client.administer(AdminRequest::List).await? else {
-        return Err(unexpected_reply());
-    };
-    for line in lines {
+    for line in client.access_lines().await? {
         out.line(&if json {
             line_json(&line)
         } else {

@@ -1,12 +1,10 @@
 //! The request of `access rm`, and the rights that come from outside the access file.
 
 use dhlrs_wire::access::{
-    AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, PermitScope, Principal, PrincipalKind,
-    Right,
+    AccessEdit, AdminReply, AdminRequest, Holder, PermitScope, Principal, PrincipalKind, Right,
 };
 
 use crate::client::Client;
-use crate::error::refusal::unexpected_reply;
 use crate::error::{Failure, FailureKind};
 
 pub(super) struct Removal {
@@ -27,12 +25,12 @@ impl Removal {
     pub(super) async fn token(&self, client: &Client) -> Option<String> {
         let full = match &self.holder {
             Holder::Name(name) => name.clone(),
-            Holder::Key(..) => self
-                .lines(client)
-                .await
-                .ok()?
-                .into_iter()
-                .find_map(|line| line.name)?,
+            Holder::Key(key, _) => {
+                let lines = client.access_lines().await.ok()?.into_iter();
+                lines
+                    .filter(|line| line.key == *key)
+                    .find_map(|line| line.name)?
+            }
         }
         .to_string();
         for name in full.strip_suffix("/main").into_iter().chain([&*full]) {
@@ -60,17 +58,6 @@ impl Removal {
         Failure::new(FailureKind::Missing, message).hint(
             "`dhlrs access list` shows the lines of the file; removing a key from --allow needs a restart",
         )
-    }
-
-    async fn lines(&self, client: &Client) -> Result<Vec<KeyLine>, Failure> {
-        let AdminReply::Lines(mut lines) = client.administer(AdminRequest::List).await? else {
-            return Err(unexpected_reply());
-        };
-        lines.retain(|line| match &self.holder {
-            Holder::Key(key, _) => line.key == *key,
-            Holder::Name(name) => line.name.as_ref() == Some(name),
-        });
-        Ok(lines)
     }
 
     fn concerns(&self, principal: &Principal) -> bool {

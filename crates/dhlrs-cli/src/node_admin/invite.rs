@@ -262,9 +262,7 @@ fn draw(text: &str) {
 
 /// If the name is already in the access file, prints a note that the invitation serves only to let that replica rejoin.
 async fn note_listed_name(client: &Client, name: &NodeName, json: bool) -> Result<(), Failure> {
-    let AdminReply::Lines(lines) = client.administer(AdminRequest::List).await? else {
-        return Err(unexpected_reply());
-    };
+    let lines = client.access_lines().await?;
     let mut listed = lines.iter().filter(|line| line.invited_until.is_none());
     if let Some(line) = listed.find(|line| line.name.as_ref() == Some(name)) {
         let message = format!(
