@@ -274,14 +274,10 @@ fn is_full(cause: &NodeError) -> bool {
 
 // Whether the connection was refused because nothing listens on the port.
 fn is_refused(cause: &NodeError) -> bool {
-    let mut cause: Option<&(dyn Error + 'static)> = Some(cause);
-    while let Some(error) = cause {
-        if let Some(error) = error.downcast_ref::<io::Error>() {
-            return error.kind() == io::ErrorKind::ConnectionRefused;
-        }
-        cause = error.source();
-    }
-    false
+    let first: &(dyn Error + 'static) = cause;
+    std::iter::successors(Some(first), |&error| error.source())
+        .find_map(|error| error.downcast_ref::<io::Error>())
+        .is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 // Adds the URL to a connection error that does not mention it. Also says if the URL came from `$DHLRS_URL`.

@@ -27,16 +27,7 @@ pub(crate) fn history_failure(error: Error) -> Failure {
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        let failure = if refusal.outcome_unknown() {
-            Self::new(FailureKind::OutcomeUnknown, refusal.message()).hint(OUTCOME_UNKNOWN_HINT)
-        } else {
-            let failure = Self::new(FailureKind::Refused(refusal.kind()), refusal.message());
-            match hint(refusal.kind(), refusal.specific_cause()) {
-                Some(hint) => failure.hint(hint),
-                None => failure,
-            }
-        };
-        failure.caused_by(refusal)
+        Error::from(refusal).into()
     }
 }
 

@@ -1,6 +1,6 @@
 //! `export`: writes a branch in a file format.
 
-use std::error::Error as _;
+use std::error::Error;
 use std::io;
 
 use dhlrs::files::{Export, FileError, FileErrorKind, InputFormat, OutputFormat, TableChanges};
@@ -135,7 +135,7 @@ pub(super) fn stdout_error(error: FileError) -> Failure {
 }
 
 /// Returns the I/O error from writing the output, or `None` if the export failed for another reason.
-fn output_error(error: &FileError) -> Option<io::Error> {
+pub(super) fn output_error(error: &impl Error) -> Option<io::Error> {
     let cause: &io::Error = error.source()?.downcast_ref()?;
     Some(io::Error::new(cause.kind(), cause.to_string()))
 }

@@ -1,9 +1,9 @@
 //! `fetch`: downloads the attachment of a bag node.
 
 use std::convert::Infallible;
+use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
-use std::{fs, io};
 
 use dhlrs::{BlobId, NodeHandle};
 use indicatif::ProgressBar;
@@ -16,6 +16,7 @@ use crate::command::FetchArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::progress::progress_bar;
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
+use crate::read::export::output_error;
 
 /// The interval at which the download progress of the current file chunk is polled.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -105,13 +106,10 @@ async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Res
     let fetch = store
         .fetch(args.target.path.clone(), tokio::io::stdout())
         .blob(args.blob);
-    fetch.patience(patience(client)).await.map_err(|cause| {
-        let source =
-            std::error::Error::source(&cause).and_then(|source| source.downcast_ref::<io::Error>());
-        match source {
-            Some(source) => stdout_failure(io::Error::new(source.kind(), source.to_string())),
-            None => cause.into(),
-        }
+    let fetched = fetch.patience(patience(client)).await;
+    fetched.map_err(|cause| match output_error(&cause) {
+        Some(source) => stdout_failure(source),
+        None => cause.into(),
     })?;
     Ok(Exit::Done)
 }
