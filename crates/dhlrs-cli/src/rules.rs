@@ -242,14 +242,11 @@ async fn load(
         (changes, _) => Some(changes?),
     };
     if let Some(changes) = changes {
-        let warnings = changes
-            .root()
-            .child("warnings")
-            .into_iter()
-            .flat_map(|list| list.children());
-        warnings
-            .filter_map(|warning| warning.value())
-            .for_each(|warning| note(&warning.to_string()));
+        for warning in children(&changes.root(), "warnings") {
+            if let Some(warning) = warning.value() {
+                note(&warning.to_string());
+            }
+        }
         show(&changes, json, out, |text| tell_trial(&changes, skip, text))?;
     }
     if dry_run {
@@ -351,6 +348,11 @@ fn word(node: &BagNode<'_>, name: &str) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
+/// The children of the child `name`; none if that child is missing.
+fn children<'a>(node: &BagNode<'a>, name: &str) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
+    node.child(name).into_iter().flat_map(|bag| bag.children())
+}
+
 /// Formats a fact with its type, address and fields, as in `Well field/wells.w7 {"level":1.4}`.
 fn witness(fact: &BagNode<'_>) -> String {
     let [kind, store, path] = ["type", "store", "path"].map(|name| word(fact, name));
@@ -358,9 +360,7 @@ fn witness(fact: &BagNode<'_>) -> String {
         true => path,
         false => format!("{store}/{path}"),
     };
-    let fields = fact.child("fields").into_iter();
-    let fields: Vec<(Text, Value)> = fields
-        .flat_map(|fields| fields.children())
+    let fields: Vec<(Text, Value)> = children(fact, "fields")
         .filter_map(|field| Some((Text::new(field.label().as_str()), field.value()?.clone())))
         .collect();
     let words = [kind, place, object(fields.iter())];
@@ -370,10 +370,7 @@ fn witness(fact: &BagNode<'_>) -> String {
 
 fn explain_not(shown: &Bag, text: &mut String) {
     let root = shown.root();
-    let below = |name: &str| {
-        let found = root.child(name).into_iter();
-        found.flat_map(|found| found.children()).collect::<Vec<_>>()
-    };
+    let below = |name: &str| children(&root, name);
     for condition in below("conditions") {
         let [line, matches] = ["line", "matches"].map(|name| word(&condition, name));
         let _ = writeln!(text, "line {line}: {matches} pass");
@@ -389,10 +386,7 @@ fn explain_not(shown: &Bag, text: &mut String) {
         }
     }
     for failed in below("failed") {
-        let values = failed.child("values").into_iter();
-        let kinds = failed.child("types").into_iter();
-        let kinds = kinds.flat_map(|kinds| kinds.children());
-        let values = values.flat_map(|values| values.children()).zip(kinds);
+        let values = children(&failed, "values").zip(children(&failed, "types"));
         let values: Vec<String> = values
             .filter_map(|(value, kind)| {
                 let value = value_to_json(value.value()?);
@@ -420,7 +414,7 @@ fn explain_not(shown: &Bag, text: &mut String) {
             "{cut} cut as a loop: a rule reacts to the result of its own write only with `again`"
         );
     }
-    if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
+    if root.child("obstacle").is_none() && text.lines().count() == below("conditions").count() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
     for remark in ["halted", "waits"] {
@@ -526,13 +520,13 @@ fn tell_trial(shown: &Bag, skips: bool, text: &mut String) {
             let _ = writeln!(text, "    {reaction}");
         }
     }
-    for (name, what) in [("new", "new"), ("changed", "changed"), ("gone", "gone")] {
+    for name in ["new", "changed", "gone"] {
         let Some(own) = root.child(name) else {
             continue;
         };
         let _ = writeln!(
             text,
-            "{} {what}",
+            "{} {name}",
             counted(word(&own, "count").parse().unwrap_or(0), "conclusion")
         );
         if let Some(Value::List(first)) = own.child("first").and_then(|first| first.value()) {
@@ -541,11 +535,7 @@ fn tell_trial(shown: &Bag, skips: bool, text: &mut String) {
             }
         }
     }
-    for rule in root
-        .child("reactions")
-        .iter()
-        .flat_map(|own| own.children())
-    {
+    for rule in children(&root, "reactions") {
         let [then, now] = ["matches", "matches_now"].map(|name| word(&rule, name));
         let _ = writeln!(
             text,

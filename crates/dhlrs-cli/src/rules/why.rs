@@ -8,12 +8,12 @@ use dhlrs_bag::{Attributes, Bag, BagNode, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::RefusalKind;
 
-use super::{asked, show, witness, word};
+use super::{asked, children, show, witness, word};
 use crate::client::Client;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::rules::mirror;
-use crate::values::target::{PathTarget, StoreTarget};
+use crate::values::target::PathTarget;
 
 /// The maximum length of the chain of stores through which a conclusion is traced back to its facts.
 const STORES_DEEP_MAX: usize = 16;
@@ -89,10 +89,7 @@ struct Search {
 impl Search {
     fn add_facts(&mut self, rules: &StoreAddress, reasons: &Bag, depth: usize) {
         let reasons = reasons.root().children();
-        for fact in reasons
-            .filter_map(|reason| reason.child("facts"))
-            .flat_map(|facts| facts.children())
-        {
+        for fact in reasons.flat_map(|reason| children(&reason, "facts")) {
             if let Ok(store) = word(&fact, "store").parse() {
                 let store = StoreAddress::new(rules.node().clone(), store);
                 self.add(
@@ -155,10 +152,7 @@ impl Search {
         fact: &Fact,
         depth: usize,
     ) -> Result<Option<Origin>, Error> {
-        let store = client.store(&StoreTarget {
-            node: Some(fact.store.node().clone()),
-            store: fact.store.store().clone(),
-        });
+        let store = client.node().remote(&fact.store);
         let path = Path::parse(&fact.path)
             .map(Path::into_owned)
             .unwrap_or_default();
@@ -213,8 +207,7 @@ fn named(fact: &Fact) -> Bag {
 fn explain(reason: &BagNode<'_>, store: &str, text: &mut String) {
     let [path, rule, line] = ["path", "rule", "line"].map(|name| word(reason, name));
     let _ = writeln!(text, "{store}{path}: rule \"{rule}\", line {line}");
-    let facts = reason.child("facts").into_iter();
-    for fact in facts.flat_map(|facts| facts.children()) {
+    for fact in children(reason, "facts") {
         let _ = writeln!(text, "    {}", witness(&fact));
     }
 }
@@ -222,7 +215,7 @@ fn explain(reason: &BagNode<'_>, store: &str, text: &mut String) {
 fn explain_further(found: &BagNode<'_>, text: &mut String) {
     let [store, path, original, unasked] =
         ["address", "path", "original", "unasked"].map(|name| word(found, name));
-    for reason in found.child("reasons").iter().flat_map(|own| own.children()) {
+    for reason in children(found, "reasons") {
         explain(&reason, &format!("{store}/"), text);
     }
     if !original.is_empty() {
