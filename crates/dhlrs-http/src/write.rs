@@ -1,7 +1,7 @@
 //! Writes. Each request is one transaction.
 
 pub(crate) mod attachments;
-pub(crate) mod documents;
+mod documents;
 pub(crate) mod expiry;
 mod file_rights;
 pub(crate) mod import;
@@ -65,11 +65,7 @@ impl Writer<'_> {
             }
             (content, attributes) => vec![set(path, (Some(content), attributes))],
         };
-        Ok(self.written(
-            StatusCode::OK,
-            &self.write(edits, Receipt::Nothing).await?,
-            "",
-        ))
+        self.apply(edits).await
     }
 
     pub(crate) async fn append_typed(&self) -> Result<Response, Failure> {
@@ -78,6 +74,12 @@ impl Writer<'_> {
         let (content, attributes) = body::typed_content(&self.body)?;
         self.append(NewItem::Content(content), attributes, None)
             .await
+    }
+
+    /// Writes the edits, and answers with the outcome.
+    async fn apply(&self, edits: Vec<Edit>) -> Result<Response, Failure> {
+        let outcome = self.write(edits, Receipt::Nothing).await?;
+        Ok(self.written(StatusCode::OK, &outcome, ""))
     }
 
     async fn append(

@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
+use dhlrs_node_core::StoreHandle;
 use dhlrs_wire::WritePurpose;
 use dhlrs_wire::access::{Principal, Right};
 
@@ -19,7 +20,6 @@ use crate::response::failure::Failure;
 use crate::response::json_answer;
 use crate::state::Api;
 use crate::stream;
-use crate::write::documents::DocumentWriter;
 use crate::write::{Writer, attachments, expiry, import, lock, rename, store_move};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,13 +164,12 @@ async fn write(
         _ => writer.body = body::text(body).await?,
     }
     let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
-    let documents = DocumentWriter(&writer);
     match request.method {
-        _ if resource == Resource::Transaction => documents.transaction().await,
+        _ if resource == Resource::Transaction => writer.transaction().await,
         Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,
         Method::PUT if parameters.flag("typed")? => writer.put_typed().await,
-        Method::PUT => documents.put().await,
-        Method::PATCH => documents.patch().await,
+        Method::PUT => writer.put().await,
+        Method::PATCH => writer.patch().await,
         Method::DELETE
             if let Some(search) = search::of(&writer.store, target, parameters, &["reason"])? =>
         {
@@ -182,27 +181,23 @@ async fn write(
                 search::remove(search, parameters).await?,
             ))
         }
-        Method::DELETE => documents.delete().await,
+        Method::DELETE => writer.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
         _ if parameters.flag("move")?
             && let Some(to) = parameters.text("store") =>
         {
             store_move::execute(api, &writer, to).await
         }
-        _ if parameters.flag("move")? => documents.shift().await,
+        _ if parameters.flag("move")? => writer.shift().await,
         _ if parameters.text("rename").is_some() => rename::rename(&writer).await,
         _ if parameters.flag("restore")? => {
-            documents
-                .settle("restore", dhlrs_node_core::StoreHandle::restore_record)
-                .await
+            writer.settle("restore", StoreHandle::restore_record).await
         }
         _ if parameters.flag("dismiss")? => {
-            documents
-                .settle("dismiss", dhlrs_node_core::StoreHandle::dismiss_records)
-                .await
+            writer.settle("dismiss", StoreHandle::dismiss_records).await
         }
-        _ if parameters.flag("add")? => documents.add().await,
+        _ if parameters.flag("add")? => writer.add().await,
         _ if parameters.flag("typed")? => writer.append_typed().await,
-        _ => documents.insert().await,
+        _ => writer.insert().await,
     }
 }

@@ -15,16 +15,14 @@ use crate::access::check_place;
 use crate::response::failure::Failure;
 use crate::write::Writer;
 
-pub(crate) struct DocumentWriter<'a>(pub(crate) &'a Writer<'a>);
-
-impl DocumentWriter<'_> {
+impl Writer<'_> {
     pub(crate) async fn put(&self) -> Result<Response, Failure> {
         let Writer {
             parameters,
             target,
             body,
             ..
-        } = self.0;
+        } = self;
         parameters.only(&[
             "typed",
             "reason",
@@ -40,7 +38,7 @@ impl DocumentWriter<'_> {
         let may_split = parameters.flag("parts")?;
         if may_split {
             // A retry would restart from the first part, when the precondition no longer holds.
-            self.0.refuse_conditions(
+            self.refuse_conditions(
                 "omit the header or `parts`: a write with `parts` is not atomic, so it cannot have a precondition",
             )?;
             parameters.only(&["reason", "parts"])?;
@@ -63,7 +61,7 @@ impl DocumentWriter<'_> {
     }
 
     pub(crate) async fn patch(&self) -> Result<Response, Failure> {
-        let media_type = self.0.request.headers.get(header::CONTENT_TYPE);
+        let media_type = self.request.headers.get(header::CONTENT_TYPE);
         // Refuse JSON Patch: treated as a merge patch, its list of operations would replace the bag node.
         if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
             return Err(Failure::new(
@@ -73,41 +71,35 @@ impl DocumentWriter<'_> {
             )
             .hint("send a JSON Merge Patch, or POST /v2/transactions/STORE"));
         }
-        self.0.parameters.only(&["reason", "ttl", "lock"])?;
+        self.parameters.only(&["reason", "ttl", "lock"])?;
         self.answer(
-            self.0.target.bag_node()?,
-            Action::Patch(Document::parse(&self.0.body)?),
+            self.target.bag_node()?,
+            Action::Patch(Document::parse(&self.body)?),
         )
         .await
     }
 
     pub(crate) async fn delete(&self) -> Result<Response, Failure> {
-        self.0.parameters.only(&["reason", "lock"])?;
-        let path = self.0.target.path()?.clone();
-        let outcome = self
-            .0
-            .write(vec![Edit::Remove { path }], Receipt::Nothing)
-            .await?;
-        Ok(self.0.written(StatusCode::OK, &outcome, ""))
+        self.parameters.only(&["reason", "lock"])?;
+        let path = self.target.path()?.clone();
+        self.apply(vec![Edit::Remove { path }]).await
     }
 
     pub(crate) async fn add(&self) -> Result<Response, Failure> {
-        self.0.parameters.only(&["add", "reason", "ttl", "lock"])?;
-        let amount = amount_from_json(&self.0.body).map_err(Failure::bad_input)?;
+        self.parameters.only(&["add", "reason", "ttl", "lock"])?;
+        let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
         let outcome = self
-            .write(self.0.target.bag_node()?, Action::Add(amount), Receipt::Sum)
+            .write_action(self.target.bag_node()?, Action::Add(amount), Receipt::Sum)
             .await?;
-        Ok(self
-            .0
-            .written(StatusCode::OK, &outcome, &sum_member(&outcome)))
+        Ok(self.written(StatusCode::OK, &outcome, &sum_member(&outcome)))
     }
 
     pub(crate) async fn insert(&self) -> Result<Response, Failure> {
-        self.0.parameters.only(&[
+        self.parameters.only(&[
             "typed", "reason", "add", "ttl", "lock", "at", "before", "after", "list", "keyed",
         ])?;
-        let item = NewItem::Document(Document::parse(&self.0.body)?);
-        self.0.append(item, None, self.position()?).await
+        let item = NewItem::Document(Document::parse(&self.body)?);
+        self.append(item, None, self.position()?).await
     }
 
     pub(crate) async fn shift(&self) -> Result<Response, Failure> {
@@ -116,7 +108,7 @@ impl DocumentWriter<'_> {
             target,
             body,
             ..
-        } = self.0;
+        } = self;
         parameters.only(&["move", "to", "at", "before", "after", "reason", "lock"])?;
         if !body.trim().is_empty() {
             return Err(Failure::usage("a move must not have a body")
@@ -130,10 +122,10 @@ impl DocumentWriter<'_> {
             .unwrap_or_else(|| item.parent().unwrap_or_default().into_owned());
         let position = self.position()?.unwrap_or(Position::Last);
         let outcome = self
-            .write(item, Action::Move { list, position }, Receipt::Label)
+            .write_action(item, Action::Move { list, position }, Receipt::Label)
             .await?;
         let members = placed_members(&destination, outcome.receipt.as_deref().unwrap_or_default());
-        Ok(self.0.written(StatusCode::OK, &outcome, &members))
+        Ok(self.written(StatusCode::OK, &outcome, &members))
     }
 
     /// Restores or dismisses a removed record.
@@ -148,22 +140,17 @@ impl DocumentWriter<'_> {
             target,
             store,
             ..
-        } = self.0;
+        } = self;
         parameters.only(&[flag, "reason"])?;
-        self.0
-            .refuse_conditions("omit the header: the conflict itself is the condition")?;
+        self.refuse_conditions("omit the header: the conflict itself is the condition")?;
         let path = target.bag_node()?;
         check_place(principal, Right::Write, target, path)?;
-        let write = self
-            .0
-            .with_options(settle(store, path.clone()), path, Receipt::Nothing)?;
-        Ok(self
-            .0
-            .written(StatusCode::OK, &self.0.readable(write.outcome().await?), ""))
+        let write = self.with_options(settle(store, path.clone()), path, Receipt::Nothing)?;
+        Ok(self.written(StatusCode::OK, &self.readable(write.outcome().await?), ""))
     }
 
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
-        let steps: Vec<&RawValue> = serde_json::from_str(&self.0.body).map_err(|error| {
+        let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
             Failure::bad_input(error)
                 .hint(r#"the body must be a list: [{"op":"set","path":"a.b","value":1}]"#)
         })?;
@@ -174,33 +161,30 @@ impl DocumentWriter<'_> {
             );
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }
-        self.0
-            .refuse_conditions("a step of a transaction must specify its condition in `if`")?;
-        self.0.parameters.only(&["reason", "lock"])?;
+        self.refuse_conditions("a step of a transaction must specify its condition in `if`")?;
+        self.parameters.only(&["reason", "lock"])?;
         let steps = Steps::parse(&steps).map_err(Failure::bad_input)?;
-        let written = self.0.send(steps, &Path::ROOT, Receipt::Nothing).await;
+        let written = self.send(steps, &Path::ROOT, Receipt::Nothing).await;
         let outcome = written.map_err(|(step, failure)| failure.in_step(step))?;
-        Ok(self.0.written(StatusCode::OK, &outcome, ""))
+        Ok(self.written(StatusCode::OK, &outcome, ""))
     }
 
     async fn answer(&self, path: &Path<'static>, action: Action) -> Result<Response, Failure> {
-        let outcome = self.write(path, action, Receipt::Nothing).await?;
-        Ok(self.0.written(StatusCode::OK, &outcome, ""))
+        self.apply(vec![Edit::document(path.clone(), action)]).await
     }
 
-    async fn write(
+    async fn write_action(
         &self,
         path: &Path<'static>,
         action: Action,
         receipt: Receipt,
     ) -> Result<WriteOutcome, Failure> {
-        self.0
-            .write(vec![Edit::document(path.clone(), action)], receipt)
+        self.write(vec![Edit::document(path.clone(), action)], receipt)
             .await
     }
 
     fn position(&self) -> Result<Option<Position>, Failure> {
-        let parameters = self.0.parameters;
+        let parameters = self.parameters;
         position_of(
             parameters.parsed("at")?,
             parameters.text("before"),

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_wire::{Receipt, Ttl};
+use dhlrs_wire::Ttl;
 use serde_json::json;
 
 use crate::request::parameters::Parameters;
@@ -40,11 +40,7 @@ pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
                 .hint("omit the body, or use `ttl` to write a value with a TTL"),
         );
     }
-    Ok(writer.written(
-        StatusCode::OK,
-        &writer.write(Vec::new(), Receipt::Nothing).await?,
-        "",
-    ))
+    writer.apply(Vec::new()).await
 }
 
 /// Returns the TTL of a write. `None`: the request specifies none. `Some(None)`: never expire.
