@@ -85,6 +85,18 @@ pub(crate) struct Reader {
     pub(crate) shows_items: bool,
 }
 
+impl Document {
+    /// Answers with the document and its tag, or with 304 if the request names that tag.
+    fn into_answer(mut self, request: &Parts) -> Result<Response, Failure> {
+        let tag = Tag {
+            revision: self.revision,
+            hash: &self.json.hash()?,
+        };
+        let fresh = || tag.put_on(answer(StatusCode::OK, JSON, self.json.into_body()));
+        Ok(tag.not_modified(request).unwrap_or_else(fresh))
+    }
+}
+
 impl Reader {
     /// Creates a reader for the current state.
     pub(crate) fn new(
@@ -137,26 +149,13 @@ pub(crate) async fn get(
     if at.is_some() {
         target.path()?;
     }
-    let mut found = document(
-        api,
-        target,
-        &Reader {
-            at,
-            ..Reader::new(target, parameters, View::Resolve, search)?
-        },
-    )
-    .await?;
+    let mut reader = Reader::new(target, parameters, View::Resolve, search)?;
+    reader.at = at;
+    let found = document(api, target, &reader).await?;
     if !found.is_there {
         return Err(missing(target));
     }
-    let tag = Tag {
-        revision: found.revision,
-        hash: &found.json.hash()?,
-    };
-    match tag.not_modified(request) {
-        Some(answer) => Ok(answer),
-        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()))),
-    }
+    found.into_answer(request)
 }
 
 pub(crate) fn missing(target: &Target) -> Failure {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
 use dhlrs_node_core::{SearchBuilder, StoreGroup};
@@ -15,8 +14,6 @@ use crate::request::parameters::Parameters;
 use crate::request::target::{Target, decoded, only_queries};
 use crate::response::failure::Failure;
 use crate::response::spool::Spool;
-use crate::response::tags::Tag;
-use crate::response::{JSON, answer};
 use crate::state::Api;
 
 /// The stores and the bag nodes that a URL refers to. The caller may read all of them.
@@ -70,13 +67,7 @@ impl GroupTarget {
             return replicas::conflict_list(api, &self.target, &listing).await;
         }
         let (search, reader) = self.search(parameters, View::Resolve, &[])?;
-        let mut found = search::document(search.ask().await?, &reader, Spool::new(&api.room))?;
-        let tag = Tag {
-            revision: found.revision,
-            hash: &found.json.hash()?,
-        };
-        let fresh = || tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()));
-        Ok(tag.not_modified(request).unwrap_or_else(fresh))
+        search::document(search.ask().await?, &reader, Spool::new(&api.room))?.into_answer(request)
     }
 
     /// Parses the query. `others` lists the other allowed options.

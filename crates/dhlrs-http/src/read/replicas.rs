@@ -186,27 +186,21 @@ fn list(
 /// The body of a response with a JSON array.
 struct List {
     out: Spool,
-    is_empty: bool,
+    /// Goes before the next item.
+    comma: &'static str,
 }
 
 impl List {
     fn new(api: &Api) -> Result<Self, Failure> {
         let mut out = Spool::new(&api.room);
         out.write_all(b"[")?;
-        Ok(Self {
-            out,
-            is_empty: true,
-        })
+        Ok(Self { out, comma: "" })
     }
 
     fn extend(&mut self, items: impl Iterator<Item = String>) -> Result<(), Failure> {
         for item in items {
-            let comma = if std::mem::take(&mut self.is_empty) {
-                ""
-            } else {
-                ","
-            };
-            write!(self.out, "{comma}{item}")?;
+            write!(self.out, "{}{item}", self.comma)?;
+            self.comma = ",";
         }
         Ok(())
     }

@@ -52,22 +52,18 @@ pub(super) fn shaped(
     parameters: &Parameters,
 ) -> Result<SearchBuilder, Failure> {
     let mut search = search.timeout(Duration::from_millis(QUERY_MS_MAX));
-    search = parameters
-        .text("where")
-        .into_iter()
-        .fold(search, SearchBuilder::filter);
-    search = parameters
-        .text("sort")
-        .into_iter()
-        .fold(search, SearchBuilder::sort);
-    search = parameters
-        .text("after")
-        .into_iter()
-        .fold(search, SearchBuilder::after);
-    search = parameters
-        .parsed("limit")?
-        .into_iter()
-        .fold(search, SearchBuilder::limit);
+    if let Some(expression) = parameters.text("where") {
+        search = search.filter(expression);
+    }
+    if let Some(expression) = parameters.text("sort") {
+        search = search.sort(expression);
+    }
+    if let Some(cursor) = parameters.text("after") {
+        search = search.after(cursor);
+    }
+    if let Some(limit) = parameters.parsed("limit")? {
+        search = search.limit(limit);
+    }
     search = search.fields(
         parameters
             .text("fields")

@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, ReadSetting};
 use dhlrs_files::{FileError, FileErrorKind};
@@ -10,7 +10,7 @@ use dhlrs_node_core::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::RefusalKind;
 
-use crate::response::json_answer;
+use crate::response::{json_answer, with_header};
 
 /// The response to a failed request.
 #[derive(Clone, Debug)]
@@ -206,18 +206,13 @@ impl IntoResponse for Failure {
         let mut answer = json_answer(self.status, self.to_json());
         // Refused clients must not use up the connections that health checks need.
         if self.is(RefusalKind::Overloaded) {
-            answer
-                .headers_mut()
-                .insert(header::CONNECTION, HeaderValue::from_static("close"));
+            answer = with_header(answer, header::CONNECTION, "close".to_owned());
         }
         let (name, value) = match self.status {
             StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),
             StatusCode::SERVICE_UNAVAILABLE => (header::RETRY_AFTER, "1"),
             _ => return answer,
         };
-        answer
-            .headers_mut()
-            .insert(name, HeaderValue::from_static(value));
-        answer
+        with_header(answer, name, value.to_owned())
     }
 }

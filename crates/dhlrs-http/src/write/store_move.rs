@@ -4,7 +4,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::document::last_label;
 use dhlrs_json::placed_members;
-use dhlrs_node_core::MoveToStoreBuilder;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Right;
@@ -39,16 +38,15 @@ pub(crate) async fn execute(api: &Api, writer: &Writer<'_>, to: &str) -> Result<
         api.rule_stores.check(&api.node, &destination.store).await?;
     }
     let mut moving = writer.store.move_to_store(path, to);
-    moving = since
-        .into_iter()
-        .fold(moving, MoveToStoreBuilder::if_unchanged_since);
-    moving = parameters
-        .text("reason")
-        .into_iter()
-        .fold(moving, MoveToStoreBuilder::reason);
-    moving = keys::once(writer.request, "")?
-        .into_iter()
-        .fold(moving, MoveToStoreBuilder::once);
+    if let Some(since) = since {
+        moving = moving.if_unchanged_since(since);
+    }
+    if let Some(reason) = parameters.text("reason") {
+        moving = moving.reason(reason);
+    }
+    if let Some(once) = keys::once(writer.request, "")? {
+        moving = moving.once(once);
+    }
     let outcome = moving.await.map_err(|error| match error.refusal() {
         // A client must not retry this by itself, because the file's writer may stay offline for days.
         Some(kind @ RefusalKind::NoBlob) => Failure::new(StatusCode::CONFLICT, kind.name(), error),
