@@ -36,25 +36,15 @@ impl Command {
     #[must_use]
     pub fn store(&self) -> Option<&StoreTarget> {
         Some(match self {
-            Self::Get(args) => &args.read.target.store,
-            Self::Tree(args) | Self::Attrs(args) => &args.target.store,
-            Self::Ls(args) => match args.target.as_ref()? {
-                ListTarget::Path(target) => &target.store,
-                ListTarget::Stores => return None,
-            },
             Self::Query(args) => args
                 .target
                 .prefix
                 .is_none()
                 .then_some(&args.target.address.store)?,
-            Self::Set(args) => &args.target.as_ref()?.store,
             Self::Meshlog(args) => &args.target.store,
-            Self::Add(args) => &args.target.store,
             Self::Expire(args) => &args.target.store,
             Self::Lock(args) => &args.target.store,
             Self::Restore(args) => &args.target.store,
-            Self::Append(args) => &args.target.store,
-            Self::Rm(args) => args.target.store(),
             Self::Invalidate(args) | Self::Refresh(args) | Self::Materialise(args) => {
                 &args.target.store
             }
@@ -63,12 +53,10 @@ impl Command {
                 .prefix
                 .is_none()
                 .then_some(&args.target.address.store)?,
-            Self::Mv(args) => &args.target.store,
-            Self::Rename(args) => &args.target.store,
             Self::Wait(args) => &args.target.as_ref()?.store,
+            Self::Rm(args) => args.target.store(),
+            Self::Log(args) => args.target.store(),
             Self::Watch(args) => args.target.store(),
-            Self::Import(args) => &args.target.store,
-            Self::Export(args) => &args.target.store,
             Self::Transaction(args) => &args.target.store,
             Self::Sync(args) => &args.store.target,
             Self::Feeds(args) => &args.store.target,
@@ -82,29 +70,13 @@ impl Command {
             Self::Grant(args) => &args.target,
             Self::Revoke(args) | Self::Evict(args) => &args.target,
             Self::Control(args) => &args.target,
-            Self::Log(args) => args.target.store(),
             Self::Drafts(args) => &args.target,
             Self::Emit(args) => &args.target,
             Self::Record(args) => &args.target,
-            Self::Attach(args) => &args.target.store,
-            Self::Fetch(args) => &args.target.store,
             Self::Attachments(args) => &args.target,
             // Replica tokens apply to the stores that rules read, not to the rule store itself.
-            Self::Rules(_)
-            | Self::Status(_)
-            | Self::Invite(_)
-            | Self::Access(_)
-            | Self::Store(_)
-            | Self::Demo(_)
-            | Self::Serve(_)
-            | Self::Key(_)
-            | Self::Radio(_)
-            | Self::Setup(_)
-            | Self::Verify(_)
-            | Self::Backup(_)
-            | Self::Cluster(_)
-            | Self::Version { .. }
-            | Self::Completions { .. } => return None,
+            Self::Rules(_) => return None,
+            _ => &self.path()?.store,
         })
     }
 }

@@ -23,7 +23,6 @@ use crate::read::{export, fetch, follow, history, rows, search, stores, watch};
 use crate::replicated::{conflicts, control, radio, record, replica, sync};
 use crate::resolved;
 use crate::rules::{self, mirror};
-use crate::values::target::ListTarget;
 use crate::write::{
     add, attach, edit, expiry, import, lock, remove_where, set, stream, transaction,
 };
@@ -131,10 +130,7 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
 // Rejects `?attribute` for commands that need a bag node: an attribute has no children, position or resolver.
 fn check_queries(command: &Command) -> Result<(), Failure> {
     let targets = match command {
-        Command::Ls(args) => match &args.target {
-            Some(ListTarget::Path(target)) => [Some(target), None],
-            _ => [None, None],
-        },
+        Command::Ls(_) => [command.path(), None],
         Command::Tree(args) => [Some(&args.target), None],
         Command::Expire(args) => [Some(&args.target), None],
         Command::Lock(args) => [Some(&args.target), None],
