@@ -10,14 +10,6 @@ use dhlrs_storage::{OsVfs, Readers, Vfs};
 
 use crate::error::{Failure, FailureKind};
 
-#[cfg(any(
-    feature = "nats",
-    feature = "redis",
-    feature = "kafka",
-    feature = "mqtt"
-))]
-use crate::client::tls_failure;
-
 /// The maximum size of a credentials file.
 const CREDENTIALS_BYTES_MAX: usize = 256 << 10;
 
@@ -49,7 +41,7 @@ pub(crate) fn register(
             if let Some(ca) = tls_ca {
                 transport = transport.tls_ca(ca);
             }
-            let transport = transport.build().map_err(tls_failure)?;
+            let transport = transport.build().map_err(crate::client::tls_failure)?;
             $builder
                 .transport($scheme, transport.clone())
                 .transport(concat!($scheme, "+tls"), transport)
