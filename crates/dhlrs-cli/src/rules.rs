@@ -11,7 +11,7 @@ use dhlrs_bag::{
     formats::{ReadLimits, TextEncoding, text_to_json, value_to_json},
 };
 use dhlrs_path::Path;
-use dhlrs_rules::{Changes, Functions, Reasoner, Rules, TypeMismatch};
+use dhlrs_rules::{Changes, Functions, Reasoner, Rules};
 use dhlrs_store::{RULES_NODE, rules_facts, rules_read};
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::status_view::{HealthGrade, RulesView, STATUS};
@@ -113,14 +113,12 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = Timestamp::from_ns(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
     let step = reasoner.step(now, facts);
-    for TypeMismatch {
-        place,
-        count,
-        example,
-        ..
-    } in reasoner.misfits()
-    {
-        note(&format!("{place}, {}: {example}", counted(count, "time")));
+    for mismatch in reasoner.misfits() {
+        let times = counted(mismatch.count, "time");
+        note(&format!(
+            "{}, {times}: {}",
+            mismatch.place, mismatch.example
+        ));
     }
     reasoner
         .fact_warnings()
@@ -139,18 +137,14 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
     let names: Vec<String> = reasoner.rules().names().map(ToOwned::to_owned).collect();
     for rule in names {
         if let Some(status) = reasoner.status(&rule).filter(|status| status.matches > 0) {
-            let matches = if status.matches == 1 {
-                "match"
-            } else {
-                "matches"
-            };
+            let matches = counted_as(status.matches, "match", "matches");
             out.line(&match json {
                 true => format!(
                     r#"{{"rule":{},"matches":{}}}"#,
                     text_to_json(&rule),
                     status.matches
                 ),
-                false => format!("rule {rule} would react to {} {matches}", status.matches),
+                false => format!("rule {rule} would react to {matches}"),
             })?;
         }
     }

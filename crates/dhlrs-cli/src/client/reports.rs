@@ -45,13 +45,8 @@ async fn in_time<T>(
 }
 
 pub(crate) fn note_unlisted_stores(status: &Status, json: bool) {
-    let Status {
-        node,
-        unlisted_stores,
-        ..
-    } = status;
-    if *unlisted_stores > 0 {
-        let message = format!("{node} has {unlisted_stores} more stores of templates");
+    if let count @ 1.. = status.unlisted_stores {
+        let message = format!("{} has {count} more stores of templates", status.node);
         let hint = "GET /v2/stores at its --http lists all";
         crate::output::notes::remark("unlisted_stores", &message, hint, json);
     }

@@ -221,12 +221,6 @@ fn tail_json(tail: &LooseTail, kept: Option<&Path>) -> Value {
 }
 
 fn store_json(verified: &VerifiedStore) -> Value {
-    let VerifiedStore {
-        name: store,
-        attachments: blobs,
-        spool,
-        ..
-    } = verified;
     let found = verified.log();
     let damaged = |error: &StorageError| {
         let offset = match error.kind() {
@@ -248,18 +242,18 @@ fn store_json(verified: &VerifiedStore) -> Value {
     });
     let kept = verified.cut.as_ref().map(|cut| cut.kept.as_path());
     json!({
-        "store": store,
+        "store": verified.name,
         "ok": damage(verified).next().is_none() && !verified.is_incomplete,
         "segments": found.segments,
         "checkpoints": found.checkpoints,
         "bytes": found.bytes,
         "first": found.first.get(),
         "last": found.last.get(),
-        "blobs": blobs.blobs,
-        "partial_blobs": blobs.partial,
-        "blob_bytes": blobs.bytes,
-        "spool_files": spool.files,
-        "spool_bytes": spool.bytes,
+        "blobs": verified.attachments.blobs,
+        "partial_blobs": verified.attachments.partial,
+        "blob_bytes": verified.attachments.bytes,
+        "spool_files": verified.spool.files,
+        "spool_bytes": verified.spool.bytes,
         "damaged": damage(verified).map(damaged).collect::<Vec<_>>(),
         "unfinished": unfinished.collect::<Vec<_>>(),
         "tail": verified.found.loose_tail.as_ref().map(|tail| tail_json(tail, kept)),
