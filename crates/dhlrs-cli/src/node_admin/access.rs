@@ -62,7 +62,11 @@ async fn remove(
 ) -> Result<Exit, Failure> {
     // Look up the token first, because the removal may close this command's own connection.
     let token = removal.token(client).await;
-    let change = edit(client, removal.to_edit(), json).await?;
+    let request = AccessEdit::Remove {
+        holder: removal.holder.clone(),
+        places: removal.places.clone(),
+    };
+    let change = edit(client, request, json).await?;
     print_change(&change, json, out)?;
     out.flush()?;
     if change.members.iter().any(|member| member.refusal.is_some()) {

@@ -1,7 +1,7 @@
 //! The request of `access rm`, and the rights that come from outside the access file.
 
 use dhlrs_wire::access::{
-    AccessEdit, AdminReply, AdminRequest, Holder, PermitScope, Principal, PrincipalKind, Right,
+    AdminReply, AdminRequest, Holder, PermitScope, Principal, PrincipalKind, Right,
 };
 
 use crate::client::Client;
@@ -14,13 +14,6 @@ pub(super) struct Removal {
 }
 
 impl Removal {
-    pub(super) fn to_edit(&self) -> AccessEdit {
-        AccessEdit::Remove {
-            holder: self.holder.clone(),
-            places: self.places.clone(),
-        }
-    }
-
     /// Returns the name being removed if an access token with that name also has rights in the affected scopes.
     pub(super) async fn token(&self, client: &Client) -> Option<String> {
         let full = match &self.holder {

@@ -104,7 +104,7 @@ fn name_of(file: &Path) -> String {
         .into()
 }
 
-fn unreadable(path: &Path, cause: io::Error) -> Failure {
+pub(super) fn unreadable(path: &Path, cause: io::Error) -> Failure {
     Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
         .at(path.display())
         .hint("check that the file exists and is readable")

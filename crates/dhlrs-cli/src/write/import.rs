@@ -15,6 +15,7 @@ use crate::output::Output;
 use crate::output::notes::{note, remark};
 use crate::output::progress::{follow_bytes, progress_bar};
 use crate::render::{counted, planned_line, remark_note};
+use crate::write::attach::unreadable;
 
 /// Checks that the file is readable before connecting to a node.
 pub(crate) fn check(args: &ImportArgs) -> Result<(), Failure> {
@@ -107,12 +108,9 @@ fn size(path: &FilePath) -> Result<Option<u64>, Failure> {
     if is_stdin(path) {
         return Ok(None);
     }
-    let cannot = |cause: io::Error| {
-        Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
-            .at(path.display())
-            .hint("specify a JSON, YAML, TOML, CSV or XML file that is readable, or - for standard input")
-            .caused_by(cause)
-    };
+    let hint =
+        "specify a JSON, YAML, TOML, CSV or XML file that is readable, or - for standard input";
+    let cannot = |cause: io::Error| unreadable(path, cause).hint(hint);
     let facts = path.metadata().map_err(cannot)?;
     if facts.is_dir() {
         return Err(cannot(io::ErrorKind::IsADirectory.into()));

@@ -12,7 +12,7 @@ use dhlrs::{FunctionCall, FunctionError, NodeBuilder};
 use dhlrs_resolver_io::{HttpLogin, HttpPost};
 use tokio::process::{Child, Command};
 
-use crate::begin::serve::topics::credentials;
+use crate::client::brokers::credentials;
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::process::children::{find_program, input_file};
@@ -282,7 +282,7 @@ fn login(args: &ServeArgs, target: &str) -> Result<Option<HttpLogin>, Failure> {
         return Ok(None);
     };
     let port = if url.scheme() == "https" { 443 } else { 80 };
-    let own = credentials(args)?.of(&url, port);
+    let own = credentials(args.credentials.as_deref())?.of(&url, port);
     own.only(&url, &["user", "password", "token"])
         .map_err(|cause| Failure::new(FailureKind::BadConfig, cause.to_string()))?;
     Ok(match (own.get("token"), own.get("user")) {

@@ -1,9 +1,6 @@
 //! Validates the broker options of `serve`, and adds their transports.
 
-use dhlrs::{
-    NodeBuilder,
-    transport::{Credentials, TransportUrl},
-};
+use dhlrs::{NodeBuilder, transport::TransportUrl};
 
 use crate::client::brokers;
 use crate::command::ServeArgs;
@@ -34,12 +31,8 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
          would clear its topics too";
         return Err(Failure::new(FailureKind::Usage, why).hint("leave out --memory"));
     }
-    brokers::register(builder, &credentials(args)?, args.tls_ca.as_deref())
-}
-
-/// Reads the file of `--credentials`.
-pub(super) fn credentials(args: &ServeArgs) -> Result<Credentials, Failure> {
-    brokers::credentials(args.credentials.as_deref())
+    let credentials = brokers::credentials(args.credentials.as_deref())?;
+    brokers::register(builder, &credentials, args.tls_ca.as_deref())
 }
 
 fn check_scheme(url: &TransportUrl, brokers: &[(&str, &str, bool)]) -> Result<(), Failure> {
