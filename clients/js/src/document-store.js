@@ -272,17 +272,18 @@ export class DocumentStore {
   /**
    * Replaces the document at a path. With `base`, the document that a form has read, it writes only the difference from it. It then
    * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value. Under the merge
-   * policy `text`, it instead places the edits of a string in the stored one.
+   * policy `text`, it instead places the edits of a string in the stored one. A `base` of `undefined` or `null` is a missing record.
    *
    * @param {Path} path
    * @param {unknown} value
-   * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [options] With `parts`, a large document may take
+   * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [given] With `parts`, a large document may take
    *   several transactions. With `confirm`, a replica writes the unchanged fields too, and closes the conflict of a lost text.
    * @returns {Promise<Written>}
    */
-  async set(path, value, { parts, base, confirm, ...options } = {}) {
-    if (base !== undefined) {
-      const body = `{"base":${formatDocument(base)},"value":${formatDocument(value)}}`;
+  async set(path, value, given = {}) {
+    const { parts, base, confirm, ...options } = given;
+    if ("base" in given) {
+      const body = `{"base":${formatDocument(base ?? null)},"value":${formatDocument(value)}}`;
       const request = { method: "PUT", query: { base: true, parts, confirm }, body };
       // A view shows a text at once, so that a controlled input loses no keystroke.
       return typeof value === "string" ? this.#edit("set", path, request, options, JSON.stringify(value)) : this._write(this._url(path), request, options);

@@ -27,6 +27,13 @@ test("a call that is known to be wrong throws, and writes nothing", async () => 
   assert.deepEqual(await store.get("tags"), ["a"]);
 });
 
+test("the base of a missing record counts", async () => {
+  const base = await store.get("o9");
+  await store.set("o9", { by: "ben" });
+  await assert.rejects(store.set("o9", { by: "ana" }, { base }), { kind: "precondition_failed" });
+  assert.deepEqual(await store.get("o9"), { by: "ben" });
+});
+
 test("a list of labels is exact where its dotted text has a second reading", async () => {
   await store.set("sites", { "a.b": 1, todo: [{ n: 1 }] });
   await assert.rejects(store.get("sites.a.b"), { kind: "invalid" });

@@ -163,15 +163,15 @@ export class DocumentStore {
     /**
      * Replaces the document at a path. With `base`, the document that a form has read, it writes only the difference from it. It then
      * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value. Under the merge
-     * policy `text`, it instead places the edits of a string in the stored one.
+     * policy `text`, it instead places the edits of a string in the stored one. A `base` of `undefined` or `null` is a missing record.
      *
      * @param {Path} path
      * @param {unknown} value
-     * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [options] With `parts`, a large document may take
+     * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [given] With `parts`, a large document may take
      *   several transactions. With `confirm`, a replica writes the unchanged fields too, and closes the conflict of a lost text.
      * @returns {Promise<Written>}
      */
-    set(path: Path, value: unknown, { parts, base, confirm, ...options }?: WriteOptions & FileOptions & {
+    set(path: Path, value: unknown, given?: WriteOptions & FileOptions & {
         parts?: boolean;
         base?: unknown;
         confirm?: boolean;

@@ -49,6 +49,12 @@ pub(crate) fn check_position(
     }
 }
 
+/// Returns the base of a save at a missing path if it is null, which means that the form has read nothing there.
+pub(crate) fn missing<'a>(path: &Path<'_>, base: &'a Document) -> Result<&'a Document, PlanError> {
+    let null = (*base == Document::NULL).then_some(base);
+    null.ok_or_else(|| outdated(path.as_str(), false))
+}
+
 pub(crate) fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
     members.iter().map(|(key, member)| (key, member)).collect()
 }
@@ -123,7 +129,7 @@ fn continues(later: &Members, earlier: &Members) -> bool {
     })
 }
 
-pub(crate) fn outdated(path: &str, is_there: bool) -> PlanError {
+fn outdated(path: &str, is_there: bool) -> PlanError {
     let what = if is_there {
         "has changed"
     } else {

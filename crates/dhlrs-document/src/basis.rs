@@ -78,7 +78,7 @@ impl StoredCopy {
             Action::Update(document) => writer.update(&self.inner, document),
             Action::Save { base, value } => {
                 let stored = self.node().map(Document::of);
-                let stored = stored.ok_or_else(|| base::outdated(self.path.as_str(), false))?;
+                let stored = stored.map_or_else(|| base::missing(&self.path, base).cloned(), Ok)?;
                 base::check_position(given, &self.path, base, || stored.clone())?;
                 let merged = base::merged(&self.path, base, value, &stored, &|_, _| None)?;
                 writer.update(&self.inner, &merged)

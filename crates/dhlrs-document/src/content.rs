@@ -182,8 +182,10 @@ impl<'a> Writer<'a> {
                 "a write with `base` needs the path of a bag node, not of an attribute",
             ));
         }
-        let old = self.tree.stored_node(path);
-        let old = old.ok_or_else(|| base::outdated(path.as_str(), false))?;
+        let Some(old) = self.tree.stored_node(path) else {
+            base::check_position(given, path, base::missing(path, base)?, || Document::NULL)?;
+            return self.set(path, value, &Placement::default());
+        };
         let placed = old.path();
         base::check_position(given, &placed, base, || Document::of(old))?;
         let of_store = self.style.context;

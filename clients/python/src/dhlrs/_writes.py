@@ -27,6 +27,7 @@ _CONFLICT_PAUSE_ATTEMPTS = 8
 """The longest first pause, in durations of the failed attempt: rivals need about as long."""
 _CONFLICT_PAUSE_S_MAX = 1.0
 _SCALARS = (type(None), int, float, str, bytes, Decimal, datetime)
+_NO_BASE = sentinel("_NO_BASE")
 
 
 def replace(
@@ -40,7 +41,7 @@ def replace(
     ttl_s: float | None = None,
     parts: bool = False,
     files: bool = False,
-    base: Any = None,
+    base: Any = _NO_BASE,
     confirm: bool = False,
 ) -> Plan[Revision]:
     """Replaces a document. With `parts`, a large one may take several transactions.
@@ -49,11 +50,12 @@ def replace(
 
     With `base`, the document that a form has read, it writes only the difference from it. It fails
     with `precondition_failed` if the record is gone, or if a changed field has got a third value.
+    `base=None` means that the form has read a missing record.
     """
     flag = "parts" if parts else None
-    body = encode(value if base is None else {"base": base, "value": value})
+    body = encode(value if base is _NO_BASE else {"base": base, "value": value})
     request = write("PUT", store.url(path), flag, body, only_if, reason, ttl_s)
-    request.options["base"] = flag_of(base is not None)
+    request.options["base"] = flag_of(base is not _NO_BASE)
     request.options["confirm"] = flag_of(confirm)
     answer = yield request
     return _written_of(answer.json)

@@ -87,11 +87,14 @@ impl Action {
 
     /// Whether the step creates a missing bag node.
     #[must_use]
-    pub const fn may_create(&self) -> bool {
-        !matches!(
-            self,
-            Self::Save { .. } | Self::Move { .. } | Self::RequireNoChildren | Self::Whole
-        )
+    pub fn may_create(&self) -> bool {
+        match self {
+            Self::Save { base, .. } => *base == Document::NULL,
+            _ => !matches!(
+                self,
+                Self::Move { .. } | Self::RequireNoChildren | Self::Whole
+            ),
+        }
     }
 
     pub(crate) fn check(&self) -> Result<(), EditErrorKind> {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use dhlrs_bag::Edit;
-use dhlrs_bag::document::Document;
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_document::Basis;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_policy::rebase_text;
@@ -217,11 +217,15 @@ impl TypedBase {
             merges_text(bound).then(|| rebase_text(base, saved, stored))
         };
         let written = Rewrite::new(envelope, path, View::Stored).run(|found, seed| {
-            let removed = || {
-                let message = format!("`{path}` was removed since the base was read");
-                Refusal::new(RefusalKind::PreconditionFailed, message)
+            let Some(basis) = (self.read)(found)? else {
+                if self.document != Document::NULL {
+                    let message = format!("`{path}` was removed since the base was read");
+                    return Err(Refusal::new(RefusalKind::PreconditionFailed, message).into());
+                }
+                let (base, value) = (Document::NULL, value.clone());
+                let save = Edit::document(path.clone(), Action::Save { base, value });
+                return Ok(Some(vec![save.into()]));
             };
-            let basis = (self.read)(found)?.ok_or_else(removed)?;
             let merged = basis.merged(path, &self.document, value, &rebase)?;
             Ok(Some(basis.difference(&merged, seed)?))
         });
