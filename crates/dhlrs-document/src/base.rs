@@ -184,7 +184,8 @@ impl<'a> Items<'a> {
     }
 }
 
-/// Keeps the stored order. An item that the form has added or moved follows the item that precedes it in the form.
+/// Keeps the stored order. An item that only the form has added or moved goes to the end if it ends the form, and otherwise
+/// follows the last anchor before it. Anchors are the items that neither writer has moved, or both: their order must agree.
 fn items(
     rebase: RebaseText<'_>,
     path: &str,
@@ -192,26 +193,33 @@ fn items(
     saved: &Items<'_>,
     stored: &Items<'_>,
 ) -> Result<Document, PlanError> {
-    let common = Vec::from_iter(
-        saved
-            .ids
-            .iter()
-            .filter_map(|id| Some((base.index(id)?, id))),
-    );
-    let unmoved = BTreeSet::from_iter(longest_rising(&common).into_iter().map(|at| common[at].1));
-    let mut places = BTreeMap::from_iter(
-        stored
-            .ids
-            .iter()
-            .zip(0..)
-            .map(|(id, index)| (id, (Some(index), None))),
-    );
+    let [kept, kept_stored] = [saved, stored].map(|list| {
+        let ids = list.ids.iter();
+        let common = Vec::from_iter(ids.filter_map(|id| Some((base.index(id)?, id))));
+        BTreeSet::from_iter(longest_rising(&common).into_iter().map(|at| common[at].1))
+    });
+    let is_anchor = |id: &Digest| kept.contains(id) == kept_stored.contains(id);
+    let is_placed = |id: &Digest| kept.contains(id) || is_anchor(id) && stored.index(id).is_some();
+    let last = saved.ids.iter().rposition(is_placed);
+    let stored_places = (0..).map(|index| (Some(index), None));
+    let mut places = BTreeMap::from_iter(stored.ids.iter().zip(stored_places));
     let mut previous = None;
     for (index, id) in saved.ids.iter().enumerate() {
-        match stored.index(id).filter(|_| unmoved.contains(id)) {
-            Some(stays) => previous = Some(stays),
+        match stored.index(id).filter(|_| is_placed(id)) {
+            Some(_) if !is_anchor(id) => {}
+            anchor @ Some(_) if anchor < previous => return Err(outdated(path, true)),
+            anchor @ Some(_) => previous = anchor,
+            None if Some(index) > last => _ = places.insert(id, (Some(usize::MAX), Some(index))),
             None => _ = places.insert(id, (previous, Some(index))),
         }
+    }
+    // Either item of a swap may be the one that was moved, so a move of the other writer must not undo the swap.
+    let mut pairs = saved.ids.array_windows().chain(stored.ids.array_windows());
+    if pairs.any(|[first, second]| {
+        let next = base.index(second).map(|at| at + 1);
+        next.is_some() && next == base.index(first) && places.get(first) > places.get(second)
+    }) {
+        return Err(outdated(path, true));
     }
     let mut merged = Vec::new();
     for (_, id) in BTreeSet::from_iter(places.into_iter().map(|(id, place)| (place, id))) {
