@@ -240,6 +240,12 @@ fn decimal_commas_are_no_columns_where_last_cells_are_missing() {
 }
 
 #[test]
+fn a_surplus_cell_beside_a_decimal_comma_is_reported_with_its_line() {
+    let text = "id;price\n100;9,00;extra\n";
+    tells(text, ReadSetting::HeaderLine, 2, "`extra` is in column 3");
+}
+
+#[test]
 fn a_header_that_comes_again_is_no_row() {
     let joined = "id,n\nP1,1\n\u{feff}id,n\nP2,2\n\u{feff}\"id\",n\nP3,3\n";
     has(joined, &["0: id=P1 n=1", "1: id=P2 n=2", "2: id=P3 n=3"]);

@@ -61,7 +61,7 @@ fn a_header_with_the_signs_of_yaml_or_toml_is_still_that_of_a_table() {
 fn a_cell_of_another_type_is_refused_with_its_line_and_cause() {
     let desk = Desk::new();
     for (cell, types, cause) in [
-        ("2,5", "v=float", "--decimal-comma"),
+        ("2,500", "v=float", "--decimal-comma"),
         (
             "2.5",
             "v=float --decimal-comma",
@@ -146,6 +146,7 @@ fn units_and_sums_draw_a_note() {
         );
     }
     is_quiet(&desk.import("t.csv", "plot,n\na,1\nb,2\nc,3\n", "//main/u"));
+    is_quiet(&desk.import("t.csv", "plot,n\n1,5\n2,6\n3,\n", "//main/w"));
     is_quiet(&desk.import("t.csv", "plot,n\na,n/a\nb,2\n", "//main/v"));
 }
 

@@ -5,7 +5,7 @@ use std::mem::discriminant;
 
 use dhlrs_bag::document::{ImportForm, ImportMode, ImportRules};
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{BagNode, Label, Row, Value};
+use dhlrs_bag::{BagNode, Decimal, Label, Row, Value};
 
 use super::spelling::{cell_text, retyped};
 use super::table::{LABEL_COLUMN, VALUE_COLUMN, cell_value, is_column};
@@ -31,6 +31,8 @@ struct Column {
     place: Option<Place>,
     /// A stored value that has the column's type. `None`: the column is empty, and null: it has several types.
     sample: Option<Value>,
+    /// Whether a stored value is a word, such as `n/a`. Beside numbers, a word does not count as a type.
+    has_words: bool,
     /// Whether the caller has set the type.
     is_typed: bool,
     /// Whether the column has the keys of the records.
@@ -122,6 +124,7 @@ impl<'a> Layout<'a> {
         let model = match (stored, sample) {
             (Some(stored), _) if cell_text(stored, self.has_decimal_comma) == text => Some(stored),
             (Some(Value::Int(_)), Some(Value::Float(_) | Value::Decimal(_))) => sample,
+            (Some(stored), Some(own)) if is_word(stored) && is_number(own) => sample,
             (Some(stored), _) if !is_blank(stored) => Some(stored),
             _ => sample.or(stored.filter(|stored| !stored.is_null())),
         };
@@ -130,7 +133,8 @@ impl<'a> Layout<'a> {
             model.is_some_and(|own| discriminant(own) == discriminant(new))
                 && cell_text(new, self.has_decimal_comma) == text
         };
-        let is_strict = !column.is_key && column.sample != Some(Value::Null);
+        let has_texts = column.has_words && !is_decimal(&text.trim().replace(',', "."));
+        let is_strict = !column.is_key && column.sample != Some(Value::Null) && !has_texts;
         let value = match model.map(|own| retyped(&cell.label, &text, own, self.has_decimal_comma))
         {
             Some(Ok(value)) if !column.is_key || is_same_key(&value) => value,
@@ -253,10 +257,14 @@ impl Column {
         let Some(value) = field.and_then(cell_value).filter(|value| !is_blank(value)) else {
             return;
         };
+        self.has_words |= is_word(&value);
+        let wins = |own: &Value| is_number(own) || own.as_text().is_some();
         self.sample = Some(match (self.sample.take(), value) {
             (None, own)
             | (Some(own @ (Value::Float(_) | Value::Decimal(_))), Value::Int(_))
             | (Some(Value::Int(_)), own @ (Value::Float(_) | Value::Decimal(_))) => own,
+            (Some(word), own) if is_word(&word) && wins(&own) => own,
+            (Some(own), word) if is_word(&word) && wins(&own) => own,
             (Some(own), other) if discriminant(&own) == discriminant(&other) => own,
             _ => Value::Null,
         });
@@ -336,6 +344,18 @@ fn insert(rows: &mut Vec<Row>, path: &[Row], cell: &Row) {
         let below = rows[begin..].iter().take_while(|row| row.depth > depth);
         end = begin + below.count();
     }
+}
+
+const fn is_number(value: &Value) -> bool {
+    matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_))
+}
+
+fn is_decimal(text: &str) -> bool {
+    text.parse::<Decimal>().is_ok()
+}
+
+fn is_word(value: &Value) -> bool {
+    matches!(value.as_text(), Some(text) if !text.contains(char::is_numeric))
 }
 
 fn is_blank(value: &Value) -> bool {

@@ -140,7 +140,8 @@ impl OddRows {
         let is_gap = |column: &Column| {
             column.last == Cell::Empty && column.texts + column.numbers + 1 == self.rows
         };
-        self.columns.iter().any(is_sum) && self.columns.iter().any(is_gap)
+        // The first column often numbers the rows, and 1 + 2 = 3.
+        self.columns.iter().skip(1).any(is_sum) && self.columns.iter().any(is_gap)
     }
 }
 

@@ -128,6 +128,7 @@ impl FileReader<'_> {
                 let reader = table_reader(text, options, separator, header_line);
                 table = Table::survey(reader, options, true, self.doubts)?;
             }
+            table.refusal.take().map_or(Ok(()), Err)?;
             let has_decimal_comma = table.numbers.has_decimal_comma;
             let piece = Piece::Plain(
                 ImportForm::Table { has_decimal_comma },

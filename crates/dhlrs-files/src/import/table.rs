@@ -18,11 +18,15 @@ const WITH_COMMAS: Numbers = Numbers {
     has_decimal_comma: true,
 };
 
+const NUMBERS: [ColumnType; 3] = [ColumnType::Int, ColumnType::Float, ColumnType::Decimal];
+
 /// The columns of a table that has been read once.
 pub(super) struct Table {
     columns: Vec<Column>,
     pub(super) numbers: Numbers,
     has_semicolons: bool,
+    /// Why the table cannot be imported with this number format.
+    pub(super) refusal: Option<FormatError>,
 }
 
 struct Record {
@@ -92,6 +96,8 @@ impl Table {
             return Err(cause);
         }
         let mut columns = Column::all(reader.columns().cloned().collect(), options)?;
+        let mut refusal = (options.replace && next.is_none())
+            .then(|| FormatError::new(Kind::Refused, "the file is empty below its header"));
         while let Some(read) = next {
             match read {
                 Ok(Record { line, rows }) => {
@@ -101,7 +107,7 @@ impl Table {
                     let cells = rows.iter().skip(1).map(text);
                     odd_rows.row(line, cells.clone(), numbers, doubts);
                     for (column, cell) in columns.iter_mut().zip(cells) {
-                        column.survey(cell, line, numbers)?;
+                        refusal = refusal.or(column.survey(cell, line, numbers).err());
                     }
                 }
                 Err(cause) if is_fatal(&cause) => return Err(cause),
@@ -115,6 +121,7 @@ impl Table {
             columns,
             numbers,
             has_semicolons,
+            refusal,
         };
         table.describe(doubts);
         Ok(table)
@@ -126,6 +133,7 @@ impl Table {
         let has_point = |column: &Column| {
             let is_asked = column.grouped.is_some() && !matches!(column.choice, Choice::Exact);
             (column.has_fraction || is_asked)
+                && !has_comma(column)
                 && matches!(column.wanted(), ColumnType::Float | ColumnType::Decimal)
         };
         self.has_semicolons
@@ -239,7 +247,7 @@ impl Column {
                 has_cells: named.is_some(),
                 grouped: None,
                 has_fraction: false,
-                commas: if is_key || named.is_some() {
+                commas: if is_key || named.is_some_and(|own| !NUMBERS.contains(&own)) {
                     Commas::RuledOut
                 } else {
                     Commas::Absent
@@ -256,6 +264,7 @@ impl Column {
 
     fn survey(&mut self, written: &str, line: u64, numbers: Numbers) -> Result<(), FormatError> {
         let cell = written.trim();
+        self.commas.add(cell, line);
         match &mut self.choice {
             Choice::Exact if !written.is_empty() => {
                 self.types.retain(|own| numbers.prints_back(written, *own))
@@ -268,7 +277,6 @@ impl Column {
             _ => drop(self.value(cell, line, numbers, &mut Doubts::default())?),
         }
         self.has_cells = true;
-        self.commas.add(cell, line);
         if !cell.contains('.') {
             return Ok(());
         }

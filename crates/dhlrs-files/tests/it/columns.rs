@@ -327,3 +327,42 @@ async fn only_a_replacement_changes_the_case_of_a_column() {
     let wanted = json!({"a": {"id": "a", "Level": 2}});
     assert_eq!(shown(&store, "t").await, wanted);
 }
+
+/// Returns the rows of the table, with decimal points.
+async fn rows(store: &StoreHandle) -> String {
+    let table = text(store, "t", OutputFormat::Csv).await;
+    Vec::from_iter(table.lines().skip(1)).join(" ")
+}
+
+#[tokio::test]
+async fn a_number_over_a_word_takes_the_type_of_its_column() {
+    let (_node, [store, _]) = both_kinds().await;
+    for file in ["id;v\na;7,50\nb;ask\n", "id;v\na;ask\nb;7,50\n"] {
+        read(table(&store).key("id"), "id;v\na;1,00\nb;2,00\n").await;
+        read(table(&store).key("id"), file).await;
+        let unclear = table(&store)
+            .key("id")
+            .read(&b"id;v\na;1,250\nb;1,250\n"[..]);
+        assert_eq!(unclear.await.unwrap_err().kind(), FileErrorKind::OtherData);
+        read(table(&store).key("id"), "id;v\na;8,00\nb;9,00\nc;db1\n").await;
+        assert_eq!(rows(&store).await, "a,8.00 b,9.00 c,db1");
+        store.remove("t").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_named_type_leaves_the_detection_of_commas_on() {
+    let (_node, [store, _]) = both_kinds().await;
+    let import = table(&store).column_type("v", ColumnType::Decimal);
+    read(import, "id;v\na;7,50\nb;1.249,90\nc;1.300\n").await;
+    assert_eq!(rows(&store).await, "a,7.50 b,1249.90 c,1300");
+}
+
+#[tokio::test]
+async fn a_header_alone_replaces_nothing() {
+    let (_node, [store, _]) = both_kinds().await;
+    read(table(&store), "id,v\na,1\n").await;
+    let error = table(&store).replace().read(&b"id,v\n,\n"[..]).await;
+    assert!(error.unwrap_err().to_string().contains("empty"));
+    assert_eq!(rows(&store).await, "a,1");
+}

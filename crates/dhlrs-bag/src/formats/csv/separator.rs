@@ -61,10 +61,9 @@ pub(super) fn found(text: &[u8], is_whole: bool) -> Result<u8, (ReadSetting, Str
     };
     // Check for a title above the header. A title has no separators, or different separators from the table.
     let below = widths.get(1..).unwrap_or_default();
-    let width = header(widths);
-    let is_column = width == 1;
-    // A row may omit its trailing cells.
-    let fits = !is_column && below.iter().all(|own| (2..=width).contains(own));
+    let is_column = header(widths) == 1;
+    // A row may omit its trailing cells. A surplus cell is reported later, with its line.
+    let fits = !is_column && below.iter().all(|own| *own > 1);
     if !fits && below.len() > usize::from(is_column) {
         let is_table = |(other, widths): &&(u8, Vec<usize>)| match widths.as_slice() {
             [_, first, rest @ ..] => {
