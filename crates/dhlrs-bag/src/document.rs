@@ -18,7 +18,7 @@ use dhlrs_path::DEPTH_MAX;
 use crate::fit::check_value;
 use crate::{BagNode, EditErrorKind, List, Text, VALUE_BYTES_MAX, Value, marks};
 pub use action::{Action, NewItem, Placement};
-pub use import::{ImportForm, ImportMode, ImportPart, ImportRules};
+pub use import::{ColumnRule, ImportForm, ImportMode, ImportPart, ImportRules};
 pub use items::Items;
 #[cfg(feature = "serde")]
 pub(crate) use members::TAGS_MAX;

@@ -1,6 +1,6 @@
 //! The parts in which a file is sent to a store.
 
-use crate::{Content, Text};
+use crate::{Content, Text, Value};
 
 /// A part of a file that has neither attributes nor the labels of list items.
 ///
@@ -32,8 +32,25 @@ pub struct ImportRules {
     pub mode: ImportMode,
     /// The field or dotted path whose value labels a record.
     pub key: Option<Text>,
-    /// The columns of a table whose type the caller has set. Their cells do not take the stored type.
-    pub typed_columns: Vec<Text>,
+    /// The columns of a table that have a rule.
+    pub columns: Vec<(Text, ColumnRule)>,
+}
+
+/// How the cells of a column are read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum ColumnRule {
+    /// The caller has set the type, so the cells do not take the stored type.
+    Typed,
+    /// Cells such as `1.250` are sent as text, because the stored column may be text.
+    Grouped {
+        /// A value that has the type of a new column.
+        sample: Value,
+        /// Whether a point groups thousands even over a stored fraction.
+        is_sure: bool,
+    },
+    /// Nothing in the table shows whether the point in `1.250` groups thousands.
+    Unclear,
 }
 
 /// The kind of an imported file.

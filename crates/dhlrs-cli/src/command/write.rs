@@ -308,7 +308,7 @@ pub struct ImportArgs {
     /// write e.g. `auto,zip=text`. An empty cell in a typed column becomes null.
     #[arg(long, value_name = "COLUMN=TYPE,…", conflicts_with = "typed")]
     pub types: Vec<ColumnTypes>,
-    /// Reads 2,5 as a number; with --types, also reads 1.250,5 as 1250.5
+    /// Reads 2,5 as 2.5 and 1.250 as 1250
     #[arg(long)]
     pub decimal_comma: bool,
     /// The column separator of a table: one character, or tab; by default detected from the header

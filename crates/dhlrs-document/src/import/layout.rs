@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use dhlrs_bag::document::{ImportForm, ImportMode, ImportRules};
+use dhlrs_bag::document::{ColumnRule, ImportForm, ImportMode, ImportRules};
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{BagNode, Decimal, Label, Row, Value};
 
-use super::spelling::{cell_text, retyped};
+use super::spelling::{cell_text, retyped, with_point};
 use super::table::{LABEL_COLUMN, VALUE_COLUMN, cell_value, is_column};
 use super::{is_empty, shape_mark, stored_child};
 use crate::error::{PlanError, PlanErrorKind};
@@ -31,10 +31,9 @@ struct Column {
     place: Option<Place>,
     /// A stored value that has the column's type. `None`: the column is empty, and null: it has several types.
     sample: Option<Value>,
+    rule: Option<ColumnRule>,
     /// Whether a stored value is a word, such as `n/a`. Beside numbers, a word does not count as a type.
     has_words: bool,
-    /// Whether the caller has set the type.
-    is_typed: bool,
     /// Whether the column has the keys of the records.
     is_key: bool,
     /// Whether a cell has other content than the label of its row.
@@ -68,7 +67,8 @@ impl<'a> Layout<'a> {
             }
         }
         for (name, column) in &mut columns {
-            column.is_typed = rules.typed_columns.iter().any(|own| own.as_str() == *name);
+            let rule = rules.columns.iter().find(|(own, _)| own.as_str() == *name);
+            column.rule = rule.map(|(_, rule)| rule.clone());
             column.is_key = rules.key.as_deref() == Some(name);
         }
         // The last record comes early, because an earlier part may have appended it with a new column.
@@ -116,11 +116,15 @@ impl<'a> Layout<'a> {
     /// Returns a cell with the type of the `stored` value, or else of its column.
     pub(super) fn typed(&self, cell: &Row, stored: Option<&Value>) -> Result<Row, PlanError> {
         let column = self.columns.get(cell.label.as_str());
-        let (Some(column), Some(value)) = (column.filter(|own| !own.is_typed), &cell.value) else {
+        let column = column.filter(|own| own.rule != Some(ColumnRule::Typed));
+        let (Some(column), Some(value)) = (column, &cell.value) else {
             return Ok(cell.clone());
         };
         let text = cell_text(value, self.has_decimal_comma);
-        let sample = column.sample.as_ref().filter(|sample| !sample.is_null());
+        let sample = match (&column.sample, &column.rule) {
+            (None | Some(Value::Null), Some(ColumnRule::Grouped { sample, .. })) => Some(sample),
+            (sample, _) => sample.as_ref().filter(|sample| !sample.is_null()),
+        };
         let model = match (stored, sample) {
             (Some(stored), _) if cell_text(stored, self.has_decimal_comma) == text => Some(stored),
             (Some(Value::Int(_)), Some(Value::Float(_) | Value::Decimal(_))) => sample,
@@ -135,8 +139,7 @@ impl<'a> Layout<'a> {
         };
         let has_texts = column.has_words && !is_decimal(&text.trim().replace(',', "."));
         let is_strict = !column.is_key && column.sample != Some(Value::Null) && !has_texts;
-        let value = match model.map(|own| retyped(&cell.label, &text, own, self.has_decimal_comma))
-        {
+        let value = match model.map(|own| self.read(&cell.label, &text, own)) {
             Some(Ok(value)) if !column.is_key || is_same_key(&value) => value,
             Some(Err(error)) if is_strict => return Err(error),
             _ => value.clone(),
@@ -144,10 +147,27 @@ impl<'a> Layout<'a> {
         Ok(Row::value(cell.depth, cell.label.clone(), value))
     }
 
+    /// Reads a cell as the type of `model`, by the rule of its column.
+    fn read(&self, name: &str, text: &str, model: &Value) -> Result<Value, PlanError> {
+        let is_grouped = || with_point(text.trim()).is_some_and(|own| is_decimal(&own));
+        let rule = self.columns.get(name).and_then(|own| own.rule.as_ref());
+        match rule.filter(|_| is_number(model) && text.contains('.') && is_grouped()) {
+            Some(ColumnRule::Grouped { is_sure: true, .. }) => {
+                retyped(name, &text.replace('.', ""), model, true)
+            }
+            // With decimal commas, `1.250` is refused over a fraction. Three stored digits confirm a decimal point.
+            Some(ColumnRule::Unclear) if !matches!(model, Value::Int(_)) => {
+                let digits = model.to_string().split('.').nth(1).map_or(0, str::len);
+                retyped(name, text, model, digits < 3)
+            }
+            _ => retyped(name, text, model, self.has_decimal_comma),
+        }
+    }
+
     /// Returns the text of a cell as an export spells its column's type.
     pub(super) fn respelt(&self, name: &str, text: String) -> String {
         let sample = self.columns.get(name).and_then(|own| own.sample.as_ref());
-        let value = sample.and_then(|own| retyped(name, &text, own, self.has_decimal_comma).ok());
+        let value = sample.and_then(|own| self.read(name, &text, own).ok());
         value.map_or(text, |value| cell_text(&value, self.has_decimal_comma))
     }
 

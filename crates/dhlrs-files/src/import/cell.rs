@@ -24,6 +24,8 @@ pub(super) const DETECTED: [ColumnType; 4] = [
 pub(super) struct Numbers {
     /// Whether a comma is the decimal separator, and points group thousands.
     pub(super) has_decimal_comma: bool,
+    /// Whether the decimal comma was detected, and not set by the caller.
+    pub(super) is_guess: bool,
 }
 
 impl Numbers {

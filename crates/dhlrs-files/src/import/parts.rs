@@ -1,6 +1,6 @@
 //! Turns the batches of a plain file into the parts that a store plans.
 
-use dhlrs_bag::document::{ImportForm, ImportMode, ImportPart, ImportRules};
+use dhlrs_bag::document::{ColumnRule, ImportForm, ImportMode, ImportPart, ImportRules};
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Content, Row, Text};
 use dhlrs_document::label_by_key;
@@ -25,7 +25,11 @@ struct OpenBag {
 }
 
 impl Parts {
-    pub(super) fn new(form: ImportForm, typed_columns: Vec<Text>, options: &ImportOptions) -> Self {
+    pub(super) fn new(
+        form: ImportForm,
+        columns: Vec<(Text, ColumnRule)>,
+        options: &ImportOptions,
+    ) -> Self {
         let mode = if options.replace {
             ImportMode::Replace
         } else if options.if_missing {
@@ -38,7 +42,7 @@ impl Parts {
                 form,
                 mode,
                 key: options.key.as_deref().map(Text::new),
-                typed_columns,
+                columns,
             },
             open: vec![OpenBag::new(false)],
             held: None,

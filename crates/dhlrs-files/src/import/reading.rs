@@ -5,7 +5,7 @@
 use std::fs::File;
 use std::io::{self, Read, Seek};
 
-use dhlrs_bag::document::ImportForm;
+use dhlrs_bag::document::{ColumnRule, ImportForm};
 use dhlrs_bag::formats::{
     CsvReader, FormatError, FormatErrorKind, Item, JsonLines, PlainJsonReader, ReadNotes,
     TextEncoding, TypedJsonReader, Utf8Reader, XmlReader, XmlRoot, read_lines,
@@ -43,8 +43,8 @@ pub(super) enum Piece {
     Skipped(SkippedNodes),
     /// Other ways in which the imported data differs from the file.
     Notes(ReadNotes),
-    /// The kind of a plain file, and its columns whose type the caller has set. Precedes the file's content.
-    Plain(ImportForm, Vec<Text>),
+    /// The kind of a plain file, and the rules of its columns. Precedes the file's content.
+    Plain(ImportForm, Vec<(Text, ColumnRule)>),
     /// Precedes the content of a file that has its own labels and attributes.
     Labelled {
         outline: Outline,
@@ -130,10 +130,7 @@ impl FileReader<'_> {
             }
             table.refusal.take().map_or(Ok(()), Err)?;
             let has_decimal_comma = table.numbers.has_decimal_comma;
-            let piece = Piece::Plain(
-                ImportForm::Table { has_decimal_comma },
-                table.typed_columns(),
-            );
+            let piece = Piece::Plain(ImportForm::Table { has_decimal_comma }, table.rules());
             let text = from_start(&mut input, bytes, options, Some(progress))?;
             let items = table.items(
                 table_reader(text, options, separator, header_line),

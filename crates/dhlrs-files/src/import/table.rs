@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use dhlrs_bag::document::ColumnRule;
 use dhlrs_bag::formats::{CsvReader, FormatError, FormatErrorKind as Kind, Item};
 use dhlrs_bag::{Label, Row, Text, Value};
 use dhlrs_document::is_grouped;
@@ -16,6 +17,7 @@ use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
 const WITH_COMMAS: Numbers = Numbers {
     has_decimal_comma: true,
+    is_guess: true,
 };
 
 const NUMBERS: [ColumnType; 3] = [ColumnType::Int, ColumnType::Float, ColumnType::Decimal];
@@ -89,7 +91,10 @@ impl Table {
         has_decimal_comma: bool,
         doubts: &mut Doubts,
     ) -> Result<Self, FormatError> {
-        let numbers = Numbers { has_decimal_comma };
+        let numbers = Numbers {
+            has_decimal_comma,
+            is_guess: has_decimal_comma && !options.decimal_comma,
+        };
         let (mut outline, mut odd_rows) = (Outline::default(), OddRows::default());
         let mut next = record(&mut reader);
         if let Some(Err(cause)) = next.take_if(|first| first.as_ref().is_err_and(is_fatal)) {
@@ -132,9 +137,7 @@ impl Table {
         let has_comma = |column: &Column| matches!(column.commas, Commas::Possible(_, _, true));
         let has_point = |column: &Column| {
             let is_asked = column.grouped.is_some() && !matches!(column.choice, Choice::Exact);
-            (column.has_fraction || is_asked)
-                && !has_comma(column)
-                && matches!(column.wanted(), ColumnType::Float | ColumnType::Decimal)
+            (column.has_fraction || is_asked) && column.is_fractional() && !has_comma(column)
         };
         self.has_semicolons
             && !self.numbers.has_decimal_comma
@@ -142,14 +145,24 @@ impl Table {
             && !self.columns.iter().any(has_point)
     }
 
-    /// Returns the columns whose types take precedence over the stored types.
-    pub(super) fn typed_columns(&self) -> Vec<Text> {
-        let typed = self.columns.iter().filter(|column| match column.choice {
-            Choice::Named => true,
-            Choice::Detected(_) => column.wanted() != ColumnType::Text,
-            Choice::Exact => false,
+    /// Returns what the store needs to know about the columns, to combine their types with the stored ones.
+    pub(super) fn rules(&self) -> Vec<(Text, ColumnRule)> {
+        let has_point = |column: &Column| column.has_fraction && column.is_fractional();
+        let is_unclear = self.has_semicolons && !self.columns.iter().any(has_point);
+        let rules = self.columns.iter().filter_map(|column| {
+            let rule = match column.choice {
+                Choice::Named => ColumnRule::Typed,
+                Choice::Detected(_) if column.wanted() != ColumnType::Text => ColumnRule::Typed,
+                _ if self.numbers.has_decimal_comma && column.has_fraction => ColumnRule::Grouped {
+                    sample: column.wanted().parse("0")?,
+                    is_sure: !self.numbers.is_guess || column.is_fractional(),
+                },
+                _ if is_unclear && column.grouped.is_some() => ColumnRule::Unclear,
+                _ => return None,
+            };
+            Some((Text::new(&column.name), rule))
         });
-        typed.map(|column| Text::new(&column.name)).collect()
+        rules.collect()
     }
 
     /// Reads the table again, and yields its typed rows.
@@ -160,7 +173,9 @@ impl Table {
     ) -> impl Iterator<Item = Result<Item, FormatError>> {
         let mut typed = move |Record { line, mut rows }| {
             for (column, row) in self.columns.iter().zip(rows.iter_mut().skip(1)) {
-                if column.wanted() != ColumnType::Text {
+                let has_groups = self.numbers.has_decimal_comma && text(row).contains('.');
+                let keeps_spelling = has_groups && matches!(column.choice, Choice::Exact);
+                if column.wanted() != ColumnType::Text && !keeps_spelling {
                     row.value = Some(column.value(text(row).trim(), line, self.numbers, doubts)?);
                 }
             }
@@ -199,7 +214,7 @@ impl Table {
             }
             if let Some((line, cell)) = &column.grouped
                 && !column.has_fraction
-                && matches!(wanted, ColumnType::Float | ColumnType::Decimal)
+                && column.is_fractional()
             {
                 doubts.add(DoubtKind::DecimalPoint, || {
                     format!(
@@ -262,12 +277,19 @@ impl Column {
         first.copied().unwrap_or(ColumnType::Text)
     }
 
+    fn is_fractional(&self) -> bool {
+        matches!(self.wanted(), ColumnType::Float | ColumnType::Decimal)
+    }
+
     fn survey(&mut self, written: &str, line: u64, numbers: Numbers) -> Result<(), FormatError> {
         let cell = written.trim();
         self.commas.add(cell, line);
+        let is_exact = matches!(self.choice, Choice::Exact);
+        let may_group = numbers.has_decimal_comma && matches!(self.commas, Commas::Possible(..));
         match &mut self.choice {
             Choice::Exact if !written.is_empty() => {
-                self.types.retain(|own| numbers.prints_back(written, *own))
+                let plain = written.replace(|c: char| may_group && c == '.', "");
+                self.types.retain(|own| numbers.prints_back(&plain, *own));
             }
             _ if cell.is_empty() => return Ok(()),
             Choice::Detected(misfits) => {
@@ -276,7 +298,9 @@ impl Column {
             }
             _ => drop(self.value(cell, line, numbers, &mut Doubts::default())?),
         }
-        self.has_cells = true;
+        // A column that has only cells such as `48.137` may hold coordinates or codes, so it stays text.
+        self.has_cells |=
+            !(is_exact && numbers.is_guess && cell.contains('.')) || cell.contains(',');
         if !cell.contains('.') {
             return Ok(());
         }

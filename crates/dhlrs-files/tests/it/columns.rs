@@ -351,11 +351,52 @@ async fn a_number_over_a_word_takes_the_type_of_its_column() {
 }
 
 #[tokio::test]
-async fn a_named_type_leaves_the_detection_of_commas_on() {
+async fn a_lone_point_among_semicolons_needs_confirmation_over_stored_decimals() {
     let (_node, [store, _]) = both_kinds().await;
-    let import = table(&store).column_type("v", ColumnType::Decimal);
-    read(import, "id;v\na;7,50\nb;1.249,90\nc;1.300\n").await;
-    assert_eq!(rows(&store).await, "a,7.50 b,1249.90 c,1300");
+    let import = || table(&store).key("id");
+    let file = "id;v\na;8\nb;1.250\n";
+    read(import(), "id;v\na;7,50\nb;9,00\n").await;
+    let error = import().read(file.as_bytes()).await.unwrap_err();
+    assert!(error.to_string().contains("`1.250`"), "{error}");
+    read(import(), "id;v\na;8.5\nb;1.250\n").await;
+    read(import(), file).await;
+    assert_eq!(rows(&store).await, "a,8 b,1.250");
+    read(import().decimal_comma(), file).await;
+    assert_eq!(rows(&store).await, "a,8 b,1250");
+    store.remove("t").await.unwrap();
+    read(import().decimal_comma(), "id;v\nb;1.250\n").await;
+    assert_eq!(type_of(&store, "t.b.v").await, "int");
+    assert_eq!(rows(&store).await, "b,1250");
+}
+
+#[tokio::test]
+async fn points_group_thousands_beside_decimal_commas() {
+    let (_node, [store, _]) = both_kinds().await;
+    let file = "id;v;n\na;7,50;12\nb;1.249,90;1.200\nc;1.300;\n";
+    let options: [fn(Import) -> Import; 3] = [
+        |import| import,
+        Import::decimal_comma,
+        |import| import.column_type("v", ColumnType::Decimal),
+    ];
+    for option in options {
+        for _ in 0..2 {
+            read(option(table(&store).key("id")), file).await;
+            assert_eq!(rows(&store).await, "a,7.50,12 b,1249.90,1200 c,1300,");
+            assert_eq!(type_of(&store, "t.c.v").await, "decimal");
+            assert_eq!(type_of(&store, "t.b.n").await, "int");
+        }
+        store.remove("t").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn codes_and_stored_texts_keep_their_points_beside_decimal_commas() {
+    let (_node, [store, _]) = both_kinds().await;
+    let file = "id;v;code\na;7,50;100.200\n";
+    for import in [table(&store), table(&store).decimal_comma()] {
+        read(import.key("id"), file).await;
+        assert_eq!(shown(&store, "t").await["a"]["code"], "100.200");
+    }
 }
 
 #[tokio::test]
