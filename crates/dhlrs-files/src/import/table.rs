@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use dhlrs_bag::document::ColumnRule;
 use dhlrs_bag::formats::{CsvReader, FormatError, FormatErrorKind as Kind, Item};
 use dhlrs_bag::{Label, Row, Text, Value};
 use dhlrs_document::is_grouped;
@@ -16,13 +17,18 @@ use crate::note::ambiguities::{DoubtKind, Doubts, shown};
 
 const WITH_COMMAS: Numbers = Numbers {
     has_decimal_comma: true,
+    is_guess: true,
 };
+
+const NUMBERS: [ColumnType; 3] = [ColumnType::Int, ColumnType::Float, ColumnType::Decimal];
 
 /// The columns of a table that has been read once.
 pub(super) struct Table {
     columns: Vec<Column>,
     pub(super) numbers: Numbers,
     has_semicolons: bool,
+    /// Why the table cannot be imported with this number format.
+    pub(super) refusal: Option<FormatError>,
 }
 
 struct Record {
@@ -85,13 +91,18 @@ impl Table {
         has_decimal_comma: bool,
         doubts: &mut Doubts,
     ) -> Result<Self, FormatError> {
-        let numbers = Numbers { has_decimal_comma };
+        let numbers = Numbers {
+            has_decimal_comma,
+            is_guess: has_decimal_comma && !options.decimal_comma,
+        };
         let (mut outline, mut odd_rows) = (Outline::default(), OddRows::default());
         let mut next = record(&mut reader);
         if let Some(Err(cause)) = next.take_if(|first| first.as_ref().is_err_and(is_fatal)) {
             return Err(cause);
         }
         let mut columns = Column::all(reader.columns().cloned().collect(), options)?;
+        let mut refusal = (options.replace && next.is_none())
+            .then(|| FormatError::new(Kind::Refused, "the file is empty below its header"));
         while let Some(read) = next {
             match read {
                 Ok(Record { line, rows }) => {
@@ -101,7 +112,7 @@ impl Table {
                     let cells = rows.iter().skip(1).map(text);
                     odd_rows.row(line, cells.clone(), numbers, doubts);
                     for (column, cell) in columns.iter_mut().zip(cells) {
-                        column.survey(cell, line, numbers)?;
+                        refusal = refusal.or(column.survey(cell, line, numbers).err());
                     }
                 }
                 Err(cause) if is_fatal(&cause) => return Err(cause),
@@ -115,6 +126,7 @@ impl Table {
             columns,
             numbers,
             has_semicolons,
+            refusal,
         };
         table.describe(doubts);
         Ok(table)
@@ -125,8 +137,7 @@ impl Table {
         let has_comma = |column: &Column| matches!(column.commas, Commas::Possible(_, _, true));
         let has_point = |column: &Column| {
             let is_asked = column.grouped.is_some() && !matches!(column.choice, Choice::Exact);
-            (column.has_fraction || is_asked)
-                && matches!(column.wanted(), ColumnType::Float | ColumnType::Decimal)
+            (column.has_fraction || is_asked) && column.is_fractional() && !has_comma(column)
         };
         self.has_semicolons
             && !self.numbers.has_decimal_comma
@@ -134,14 +145,24 @@ impl Table {
             && !self.columns.iter().any(has_point)
     }
 
-    /// Returns the columns whose types take precedence over the stored types.
-    pub(super) fn typed_columns(&self) -> Vec<Text> {
-        let typed = self.columns.iter().filter(|column| match column.choice {
-            Choice::Named => true,
-            Choice::Detected(_) => column.wanted() != ColumnType::Text,
-            Choice::Exact => false,
+    /// Returns what the store needs to know about the columns, to combine their types with the stored ones.
+    pub(super) fn rules(&self) -> Vec<(Text, ColumnRule)> {
+        let has_point = |column: &Column| column.has_fraction && column.is_fractional();
+        let is_unclear = self.has_semicolons && !self.columns.iter().any(has_point);
+        let rules = self.columns.iter().filter_map(|column| {
+            let rule = match column.choice {
+                Choice::Named => ColumnRule::Typed,
+                Choice::Detected(_) if column.wanted() != ColumnType::Text => ColumnRule::Typed,
+                _ if self.numbers.has_decimal_comma && column.has_fraction => ColumnRule::Grouped {
+                    sample: column.wanted().parse("0")?,
+                    is_sure: !self.numbers.is_guess || column.is_fractional(),
+                },
+                _ if is_unclear && column.grouped.is_some() => ColumnRule::Unclear,
+                _ => return None,
+            };
+            Some((Text::new(&column.name), rule))
         });
-        typed.map(|column| Text::new(&column.name)).collect()
+        rules.collect()
     }
 
     /// Reads the table again, and yields its typed rows.
@@ -152,7 +173,9 @@ impl Table {
     ) -> impl Iterator<Item = Result<Item, FormatError>> {
         let mut typed = move |Record { line, mut rows }| {
             for (column, row) in self.columns.iter().zip(rows.iter_mut().skip(1)) {
-                if column.wanted() != ColumnType::Text {
+                let has_groups = self.numbers.has_decimal_comma && text(row).contains('.');
+                let keeps_spelling = has_groups && matches!(column.choice, Choice::Exact);
+                if column.wanted() != ColumnType::Text && !keeps_spelling {
                     row.value = Some(column.value(text(row).trim(), line, self.numbers, doubts)?);
                 }
             }
@@ -191,7 +214,7 @@ impl Table {
             }
             if let Some((line, cell)) = &column.grouped
                 && !column.has_fraction
-                && matches!(wanted, ColumnType::Float | ColumnType::Decimal)
+                && column.is_fractional()
             {
                 doubts.add(DoubtKind::DecimalPoint, || {
                     format!(
@@ -239,7 +262,7 @@ impl Column {
                 has_cells: named.is_some(),
                 grouped: None,
                 has_fraction: false,
-                commas: if is_key || named.is_some() {
+                commas: if is_key || named.is_some_and(|own| !NUMBERS.contains(&own)) {
                     Commas::RuledOut
                 } else {
                     Commas::Absent
@@ -254,11 +277,19 @@ impl Column {
         first.copied().unwrap_or(ColumnType::Text)
     }
 
+    fn is_fractional(&self) -> bool {
+        matches!(self.wanted(), ColumnType::Float | ColumnType::Decimal)
+    }
+
     fn survey(&mut self, written: &str, line: u64, numbers: Numbers) -> Result<(), FormatError> {
         let cell = written.trim();
+        self.commas.add(cell, line);
+        let is_exact = matches!(self.choice, Choice::Exact);
+        let may_group = numbers.has_decimal_comma && matches!(self.commas, Commas::Possible(..));
         match &mut self.choice {
             Choice::Exact if !written.is_empty() => {
-                self.types.retain(|own| numbers.prints_back(written, *own))
+                let plain = written.replace(|c: char| may_group && c == '.', "");
+                self.types.retain(|own| numbers.prints_back(&plain, *own));
             }
             _ if cell.is_empty() => return Ok(()),
             Choice::Detected(misfits) => {
@@ -267,8 +298,9 @@ impl Column {
             }
             _ => drop(self.value(cell, line, numbers, &mut Doubts::default())?),
         }
-        self.has_cells = true;
-        self.commas.add(cell, line);
+        // A column that has only cells such as `48.137` may hold coordinates or codes, so it stays text.
+        self.has_cells |=
+            !(is_exact && numbers.is_guess && cell.contains('.')) || cell.contains(',');
         if !cell.contains('.') {
             return Ok(());
         }
