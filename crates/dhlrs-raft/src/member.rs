@@ -26,7 +26,7 @@ use crate::mutex::lock;
 use crate::network::Network;
 use crate::options::MemberOptions;
 use crate::protocol::message::{Answer, Call};
-use crate::protocol::raft_config::{CommitGroup, MemberId, random};
+use crate::protocol::raft_config::{CommitGroup, MemberId, StoredMembership, random};
 use crate::report::roster::Roster;
 use crate::report::status::{MemberStatus, status};
 use crate::state::Shared;
@@ -135,12 +135,7 @@ impl Member {
     /// The state of the group, as this member sees it now.
     #[must_use]
     pub fn status(&self) -> MemberStatus {
-        let membership = self
-            .raft
-            .server_metrics()
-            .borrow_watched()
-            .membership_config
-            .clone();
+        let membership = self.membership();
         // In a joint membership, the last set contains the future voters.
         let voters = membership.get_joint_config().last().into_iter().flatten();
         status(&self.shared, &voters.copied().collect::<Vec<_>>())
@@ -272,12 +267,7 @@ impl Member {
     /// Whether this member is a voter, and at least one other voter is not known to be closing.
     #[must_use]
     pub fn has_unclosed_partners(&self) -> bool {
-        let membership = self
-            .raft
-            .server_metrics()
-            .borrow_watched()
-            .membership_config
-            .clone();
+        let membership = self.membership();
         let links = lock(&self.shared.links);
         let account = |id| {
             links
@@ -286,6 +276,11 @@ impl Member {
         };
         let is_unclosed = |id| account(id).is_none_or(|info| !info.is_closing);
         membership.voter_ids().any(|id| id == self.id()) && membership.voter_ids().any(is_unclosed)
+    }
+
+    fn membership(&self) -> Arc<StoredMembership> {
+        let metrics = self.raft.server_metrics();
+        metrics.borrow_watched().membership_config.clone()
     }
 
     fn has_told_all(&self) -> bool {

@@ -187,15 +187,7 @@ pub(crate) fn open_one<V: Vfs>(
     while let Some(piece) = recovery.next_piece().map_err(failed)? {
         read.push(path, store, covers, piece)?;
     }
-    let first = read.content.purged.map_or(0, |purged| purged.index + 1);
-    if !read
-        .content
-        .entries
-        .plain()
-        .keys()
-        .zip(first..)
-        .all(|(index, expected)| *index == expected)
-    {
+    if read.entries().count() != read.content.entries.plain().len() {
         return Err(RaftError::damaged(path, "an entry is missing"));
     }
     if let Some(member) = read.member {

@@ -35,6 +35,7 @@ pub struct Recovered {
 /// The errors of [`MemberLog::open`](crate::MemberLog::open); [`Config`](RaftErrorKind::Config) if the directory has no data
 /// of a cluster.
 pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recovered, RaftError> {
+    let dir = Arc::new(dir);
     let refuse = |what: &str| {
         let message = format!("{} {what}", dir.dir().display());
         RaftError::new(RaftErrorKind::Config, message)
@@ -44,17 +45,15 @@ pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recove
         .iter()
         .filter_map(|name| name.parse().ok())
         .collect();
-    let (empty, unjoined) = (
-        refuse("has no store"),
-        refuse("has never been part of a cluster, so it has no data"),
-    );
-    let (dir, id) = (Arc::new(dir), random()?);
+    let id = random()?;
     let mut batches = Vec::new();
     let mut was_rolled_back = false;
     for store in &stores {
         let (files, read) = open_one(vfs, &dir, store)?;
         let (Some(member), Some(last)) = (read.member, read.content.last_id()) else {
-            return Err(unjoined);
+            return Err(refuse(
+                "has never been part of a cluster, so it has no data",
+            ));
         };
         was_rolled_back |= !read.content.floor.may_elect(Some(last));
         let voted = read.content.vote.map_or(0, |vote| vote.leader_id.term);
@@ -92,7 +91,7 @@ pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recove
         batches.push((files, batch.each_ref().map(encode)));
     }
     if batches.is_empty() {
-        return Err(empty);
+        return Err(refuse("has no store"));
     }
     for (files, batch) in batches {
         files.append(&batch, false)?;

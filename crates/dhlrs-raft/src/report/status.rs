@@ -105,6 +105,7 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
         .into_iter()
         .flat_map(|(_, chunks)| chunks);
     let may_vote = |info: &MemberInfo| info.fits(&own) && !info.never_votes;
+    let peers = || links.infos().filter(|(_, info)| stranger(info).is_none());
     let wants_no_vote = links.local.as_ref().is_some_and(MemberInfo::is_leaving);
     MemberStatus {
         is_current,
@@ -116,14 +117,8 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
             + usize::from(!shared.options.never_votes),
         has_group: own.group.is_some(),
         has_incarnation: applied.has_incarnation,
-        linked: links
-            .infos()
-            .filter(|(_, info)| stranger(info).is_none())
-            .count(),
-        linked_with_group: links
-            .infos()
-            .filter(|(_, info)| stranger(info).is_none() && info.group.is_some())
-            .count(),
+        linked: peers().count(),
+        linked_with_group: peers().filter(|(_, info)| info.group.is_some()).count(),
         size,
         voters: voters.len(),
         voters_alive: voters.iter().filter(is_alive).count(),

@@ -29,6 +29,7 @@ pub enum CallError {
     Unanswered,
 }
 
+#[derive(Default)]
 pub(crate) struct Links {
     pub(crate) by_number: BTreeMap<u64, Link>,
     /// The calls in flight, each with the number of its link.
@@ -68,12 +69,8 @@ impl Link {
 impl Links {
     pub(crate) fn new(first_call: u64) -> Self {
         Self {
-            by_number: BTreeMap::new(),
-            waiting: BTreeMap::new(),
             last_call: first_call,
-            answered: BTreeMap::new(),
-            local: None,
-            departed: BTreeMap::new(),
+            ..Self::default()
         }
     }
 

@@ -120,11 +120,9 @@ impl Serving {
         {
             self.shared.journal.raise_floor(committed.into());
         }
-        let mut links = lock(&self.shared.links);
-        let Some(link) = links.by_number.get_mut(&link) else {
-            return;
-        };
-        link.info = Some(info);
+        if let Some(link) = lock(&self.shared.links).by_number.get_mut(&link) {
+            link.info = Some(info);
+        }
     }
 
     /// Whether a call is for this member of this group. The first append or snapshot makes a new member join the

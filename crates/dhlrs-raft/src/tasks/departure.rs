@@ -85,43 +85,33 @@ impl Departure {
     }
 
     pub(crate) const fn drain_state(self) -> DrainState {
-        match self {
-            Self {
-                is_confirmed: false,
-                ..
-            } => DrainState::Unconfirmed,
-            Self {
-                is_handing_over: true,
-                ..
-            } => DrainState::HandingOver,
-            Self {
-                is_needed: true, ..
-            } => DrainState::Needed,
-            _ => DrainState::Drained,
+        if !self.is_confirmed {
+            DrainState::Unconfirmed
+        } else if self.is_handing_over {
+            DrainState::HandingOver
+        } else if self.is_needed {
+            DrainState::Needed
+        } else {
+            DrainState::Drained
         }
     }
 
     /// Returns a warning if stopping now would harm the group. `None`: stopping is safe, or the whole cluster is
     /// stopping.
     pub(crate) const fn warning(self) -> Option<&'static str> {
-        match self {
-            Self {
-                has_survivors: false,
-                ..
-            } => None,
-            Self {
-                is_handing_over: true,
-                ..
-            } => Some(
+        if !self.has_survivors {
+            None
+        } else if self.is_handing_over {
+            Some(
                 "stopping before this member has handed over its vote or leadership: keep its directory, and start it \
                  again if the other members have no quorum. To allow more time, raise --drain-timeout",
-            ),
-            Self {
-                is_needed: true, ..
-            } => Some(
+            )
+        } else if self.is_needed {
+            Some(
                 "stopping although the other members need this member for a quorum: keep its directory",
-            ),
-            _ => None,
+            )
+        } else {
+            None
         }
     }
 }

@@ -121,13 +121,8 @@ impl Upkeep {
     }
 
     fn forget_former_members(&self, metrics: &RaftMetrics<Types>) {
-        let is_member = |id: &MemberId| {
-            metrics
-                .membership_config
-                .membership()
-                .get_node(id)
-                .is_some()
-        };
+        let membership = metrics.membership_config.membership();
+        let is_member = |id: &MemberId| membership.get_node(id).is_some();
         lock(&self.shared.rollbacks).retain(is_member);
         let mut links = lock(&self.shared.links);
         links.answered.retain(|id, _| is_member(id));
