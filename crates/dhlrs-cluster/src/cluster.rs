@@ -21,7 +21,7 @@ use crate::actor::{Actor, ActorRef, DELETE};
 use crate::cluster::start::{Prepared, become_ready};
 use crate::config::ClusterConfig;
 use crate::error::ClusterError;
-use crate::lock::{DLock, LockBag};
+use crate::lock::DLock;
 use crate::map::DHashMap;
 use crate::map::layout_check::{check_plain, check_sharded};
 use crate::map::sharded::ShardedMap;
@@ -269,10 +269,7 @@ impl Cluster {
     /// [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
     pub async fn dlock(&self, name: &str) -> Result<DLock, ClusterError> {
         self.member.process.check_open()?;
-        Ok(DLock::new(
-            self.member.clone(),
-            LockBag::new(self.member.process.clone(), name)?,
-        ))
+        DLock::new(self.member.clone(), name)
     }
 
     /// Opens the queue with this name, and creates it if it is missing. A failed job is retried with exponential backoff,

@@ -140,15 +140,10 @@ impl Discovery {
         )
         .await;
         let mut problems = Vec::new();
-        for (
-            Listed {
-                peer, addresses, ..
-            },
-            found,
-        ) in self.peers.iter_mut().zip(found)
-        {
+        for (listed, found) in self.peers.iter_mut().zip(found) {
+            let peer = &listed.peer;
             match found {
-                Ok(found) => *addresses = found,
+                Ok(found) => listed.addresses = found,
                 // The name of a LAN need not be in DNS.
                 Err(_) if peer.is_lan() => {}
                 Err(why) => {

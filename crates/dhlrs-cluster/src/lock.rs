@@ -37,8 +37,9 @@ pub struct LockGuard {
 }
 
 impl DLock {
-    pub(crate) fn new(member: MemberHandle, place: LockBag) -> Self {
-        Self { member, place }
+    pub(crate) fn new(member: MemberHandle, name: &str) -> Result<Self, ClusterError> {
+        let place = LockBag::new(member.process.clone(), name)?;
+        Ok(Self { member, place })
     }
 
     /// Waits for the lock, without a timeout, even while the cluster has no leader. Dropping the future leaves the queue.

@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Snapshot};
+use dhlrs_bag::{BagNode, GuardedEdit, Position, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::de::DeserializeOwned;
@@ -21,7 +21,7 @@ use crate::actor::context::is_in_method;
 use crate::actor::host::Hosts;
 use crate::arguments::Given;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::jobs::{DEAD, DELAYED, READY, TAKEN, appending, moving};
+use crate::layout::jobs::{DEAD, DELAYED, READY, TAKEN, appending, creating, moving};
 use crate::layout::{QUEUES, path_of, random_label, value_of};
 use crate::member::MemberHandle;
 use crate::process::claims::{Claim, return_dropped_jobs};
@@ -71,13 +71,7 @@ impl<T> DQueue<T> {
         for bag in [READY, TAKEN, DEAD] {
             let path = path.child(bag)?;
             if tree.stored_node(&path).is_none() {
-                edits.push(
-                    Edit::Merge {
-                        path,
-                        branch: Branch::default(),
-                    }
-                    .into(),
-                );
+                edits.push(creating(path));
             }
         }
         if !edits.is_empty() {

@@ -97,15 +97,15 @@ impl Stored {
     }
 
     pub(super) async fn delete(&mut self, mut jobs: Vec<GuardedEdit>) -> Result<(), ClusterError> {
-        jobs.push(
-            Edit::Remove {
-                path: self.path.clone(),
-            }
-            .into(),
-        );
+        jobs.push(self.removal().into());
         self.write(jobs).await?;
         self.is_deleted = true;
         Ok(())
+    }
+
+    fn removal(&self) -> Edit {
+        let path = self.path.clone();
+        Edit::Remove { path }
     }
 
     /// Saves the changes of a call with its jobs.
@@ -155,12 +155,7 @@ impl Stored {
     async fn write(&self, edits: Vec<GuardedEdit>) -> Result<Revision, ClusterError> {
         let mut all = vec![self.held.fence()];
         if self.saved.is_none() {
-            all.push(only_if(
-                Precondition::Missing,
-                Edit::Remove {
-                    path: self.path.clone(),
-                },
-            ));
+            all.push(only_if(Precondition::Missing, self.removal()));
         }
         all.extend(edits);
         let mut write = self

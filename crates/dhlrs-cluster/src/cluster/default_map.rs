@@ -23,14 +23,10 @@ impl<K: Serialize + DeserializeOwned, V> DHashMap<K, V> {
         if let Some(ended) = default.take_if(|cluster| !cluster.member.is_serving()) {
             ended.stopped().await;
         }
-        match &*default {
-            Some(cluster) => cluster.dhashmap(name).await,
-            None => {
-                default
-                    .insert(Cluster::new(DEFAULT_NAME).await?)
-                    .dhashmap(name)
-                    .await
-            }
-        }
+        let cluster = match default.take() {
+            Some(cluster) => cluster,
+            None => Cluster::new(DEFAULT_NAME).await?,
+        };
+        default.insert(cluster).dhashmap(name).await
     }
 }

@@ -1,7 +1,7 @@
 //! The data directory of a member.
 
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use dhlrs_node::OpenSpool;
 use dhlrs_path::StoreName;
@@ -97,10 +97,7 @@ pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
         dir => dir.map_err(RaftError::from)?,
     };
     // Fencing tokens are revisions, and must keep increasing even if this member lacks the latest revisions.
-    let now_us = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default()
-        .as_micros();
+    let now_us = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
     let recovered = dhlrs_raft::recover(&vfs, dir, u64::try_from(now_us).unwrap_or(0))?;
     let name = recovered
         .stores

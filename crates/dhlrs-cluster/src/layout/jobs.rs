@@ -36,6 +36,12 @@ pub(crate) fn new_place(inside: &Path<'static>, bag: &str) -> Result<Path<'stati
     Ok(inside.head(2).child(bag)?.child(&random_label()?)?)
 }
 
+/// Returns the edit that creates a bag if it is missing.
+pub(crate) fn creating(path: Path<'static>) -> GuardedEdit {
+    let branch = Branch::default();
+    Edit::Merge { path, branch }.into()
+}
+
 /// Returns the edit that creates a job.
 pub(crate) fn appending(
     queue: &Path<'_>,
@@ -64,12 +70,8 @@ pub(crate) fn moving(
     notes: impl IntoIterator<Item = (&'static str, Value)>,
 ) -> Result<Vec<GuardedEdit>, ClusterError> {
     // Recreate the bag if it was removed.
-    let bag = Edit::Merge {
-        path: to.head(3).into_owned(),
-        branch: Branch::default(),
-    };
     let mut edits = vec![
-        bag.into(),
+        creating(to.head(3).into_owned()),
         only_if(
             Precondition::Present,
             Edit::Move {

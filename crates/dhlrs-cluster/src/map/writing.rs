@@ -258,11 +258,9 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
         }
     }
 
-    pub(super) fn skipping(self) -> Self {
-        Self {
-            removes: false,
-            ..self
-        }
+    pub(super) fn skipping(mut self) -> Self {
+        self.removes = false;
+        self
     }
 
     /// Lets the key expire this long after the call, as [`Insert::ttl`] does.
