@@ -77,23 +77,16 @@ pub(crate) fn paused_topics(
     running: &[Topic],
 ) -> Result<Vec<Topic>, NodeError> {
     let mut paused = Vec::new();
-    for ConfiguredTopic {
-        store: name,
-        pattern,
-        url: text,
-        used_for,
-        ..
-    } in configured
-    {
-        let url: TransportUrl = text.parse().map_err(NodeError::connecting)?;
+    for given in configured {
+        let url: TransportUrl = given.url.parse().map_err(NodeError::connecting)?;
         let is_published =
             |used_for: &TopicUse| matches!(used_for, TopicUse::Changes(_) | TopicUse::State);
         let is_same = |other: &Topic| {
-            (&other.0, &other.1, &other.2) == (&name, &pattern, &url)
-                && is_published(&other.3) == is_published(&used_for)
+            (&other.0, &other.1, &other.2) == (&given.store, &given.pattern, &url)
+                && is_published(&other.3) == is_published(&given.used_for)
         };
         if !running.iter().any(is_same) {
-            paused.push((name, pattern, url, used_for));
+            paused.push((given.store, given.pattern, url, given.used_for));
         }
     }
     Ok(paused)

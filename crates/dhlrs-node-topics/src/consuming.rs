@@ -428,11 +428,7 @@ async fn await_comparisons(task: &TopicTask) -> Result<(), End> {
 async fn noted(task: &TopicTask, noted_as: &Name) -> Result<Option<String>, End> {
     let name = noted_as.clone();
     let value = task.with_store(move |store| store.newest_root_attribute(name.as_str()));
-    let text = |value: Value| match value.as_text() {
-        Some(text) => text.to_owned(),
-        None => value.to_string(),
-    };
-    Ok(value.await?.map(text))
+    Ok(value.await?.map(|value| value.to_string()))
 }
 
 /// Whether the same write would be refused again.
@@ -466,7 +462,5 @@ fn is_of_record(error: &TransportError) -> bool {
 
 /// Truncates a string to `bytes_max` bytes.
 pub(crate) fn short(text: &str, bytes_max: usize) -> String {
-    text.get(..text.floor_char_boundary(bytes_max))
-        .unwrap_or_default()
-        .to_owned()
+    text[..text.floor_char_boundary(bytes_max)].to_owned()
 }

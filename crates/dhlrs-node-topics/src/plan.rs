@@ -79,21 +79,14 @@ impl TopicPlan {
         dir: Option<&Path>,
         is_used_dir: bool,
     ) -> Result<(), NodeError> {
-        let Self {
-            registry,
-            ports,
-            running,
-            paused,
-            ..
-        } = self;
-        let first_paused = running.len();
-        let mut sessions = Sessions::new(ports);
+        let first_paused = self.running.len();
+        let mut sessions = Sessions::new(self.ports);
         for (number, (store, pattern, url, used_for)) in
-            running.into_iter().chain(paused).enumerate()
+            self.running.into_iter().chain(self.paused).enumerate()
         {
             let task = TopicTask {
                 shared: shared.clone(),
-                registry: registry.clone(),
+                registry: self.registry.clone(),
                 number,
                 store,
                 pattern,
@@ -117,7 +110,7 @@ impl TopicPlan {
             None => sessions.name_in_memory(shared),
         };
         let saved = SavedSessions::read(dir, name, is_used_dir)?;
-        let (sessions, paused) = sessions.build(shared, &registry, saved, random_seed()?);
+        let (sessions, paused) = sessions.build(shared, &self.registry, saved, random_seed()?);
         for task in paused {
             tasks.task("the task of a topic", task.run());
         }

@@ -133,17 +133,15 @@ impl<'a> Edits<'a> {
 
     /// Marks the bags on a path that have the level `0`. 0.1 stored no marks, so such a bag would become a list.
     fn keep_objects(&mut self, path: &Path<'static>) {
+        let Some(tree) = self.tree else { return };
         let zeros = path
             .step_texts()
             .enumerate()
             .filter(|(_, text)| *text == "0");
-        for bag in zeros.filter_map(|(depth, _)| self.tree?.stored_node(&path.head(depth))) {
+        for bag in zeros.filter_map(|(depth, _)| tree.stored_node(&path.head(depth))) {
             if Shape::of(bag.attributes()).is_none() && has_subtopics(bag) {
                 let attributes = marks::attribute(marks::SHAPE, Shape::Object.name());
-                self.list.push(Edit::SetAttributes {
-                    path: bag.path(),
-                    attributes,
-                });
+                self.mark(&bag.path(), attributes);
             }
         }
     }

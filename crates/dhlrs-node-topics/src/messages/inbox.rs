@@ -10,7 +10,7 @@ use super::consumer::{Consumer, Retention};
 use super::desired::ReadBack;
 use super::filters::covers;
 use super::hash;
-use super::storing::{Cause, Job, Storing};
+use super::storing::{Cause, Job, store};
 use crate::task::{End, REPORT_INTERVAL_MS};
 
 /// The identifier of the subscriptions that ask for a replay.
@@ -222,11 +222,7 @@ impl<'a> Inbox<'a> {
             }
         }
         let jobs = Vec::from_iter(messages.iter().flat_map(|message| self.route(message)));
-        Storing {
-            consumers: self.consumers,
-        }
-        .store(&jobs)
-        .await?;
+        store(self.consumers, &jobs).await?;
         for id in messages.iter().filter_map(|message| message.id) {
             self.receiver.acknowledge(id).await?;
             self.acknowledged += 1;

@@ -72,19 +72,14 @@ impl Port {
         if answers.len() > LATE_ANSWERS_MAX {
             answers.clear();
         }
-        let Command {
-            topic,
-            payload,
-            key,
-            expiry,
-        } = command;
+        let key = command.key;
         let message = OutgoingMessage {
-            topic,
-            payload,
+            topic: command.topic,
+            payload: command.payload,
             source: link.source.clone(),
             purpose: MessagePurpose::Command {
                 key: key.clone(),
-                expiry,
+                expiry: command.expiry,
             },
         };
         let sender = link.sender.clone();

@@ -16,7 +16,7 @@ use super::desired::ReadBack;
 use super::edits::level_of_label;
 use super::filters::aliases;
 use super::inbox::{Inbox, REPLAY_ID, UNUSED};
-use super::storing::{Cause, Job, Storing};
+use super::storing::{Cause, Job, store};
 use super::subscribing::lasting;
 use crate::losses::Loss;
 use crate::task::End;
@@ -274,11 +274,7 @@ impl Replaying<'_, '_> {
                     },
                 )
             });
-            Storing {
-                consumers: self.inbox.consumers,
-            }
-            .store(&Vec::from_iter(jobs))
-            .await?;
+            store(self.inbox.consumers, &Vec::from_iter(jobs)).await?;
         }
         Ok(())
     }

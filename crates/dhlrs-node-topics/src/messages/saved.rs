@@ -42,14 +42,9 @@ impl SavedSessions {
     pub(crate) fn read(dir: Option<&Path>, name: String, is_used: bool) -> Result<Self, NodeError> {
         let file = dir.map(|dir| dir.join(MQTT_SESSIONS));
         let text = file.as_deref().map(text_file::read).transpose();
-        let saved = text.and_then(|text| {
-            Ok(text
-                .flatten()
-                .as_deref()
-                .map(serde_json::from_str)
-                .transpose()?)
-        });
-        let saved: Option<SessionState> = saved.map_err(|error: io::Error| {
+        let parse = |text: String| serde_json::from_str::<SessionState>(&text);
+        let saved = text.and_then(|text| Ok(text.flatten().map(parse).transpose()?));
+        let saved = saved.map_err(|error: io::Error| {
             let message = format!(
                 "cannot read the file {MQTT_SESSIONS} of the data directory: {error}. Put it back from a backup, or delete it \
                  to begin new sessions"

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_node_core::internal::{Shared, message_broker};
 use dhlrs_path::StoreName;
-use dhlrs_transport::{
-    Backoff, BrokerSession, MessageBroker, Registry, TransportErrorKind, TransportUrl,
-};
+use dhlrs_transport::{Backoff, MessageBroker, Registry, TransportErrorKind, TransportUrl};
 use dhlrs_wire::PartPhase;
 use futures_util::future::try_join_all;
 use tokio::time::{Duration, sleep};
@@ -149,13 +147,6 @@ impl Session {
             publishers,
         } = self;
         let opened = facts.broker()?.open(&facts.server, &facts.client).await?;
-        let BrokerSession {
-            receiver,
-            sender,
-            is_resumed,
-            has_identifiers,
-            expiry,
-        } = opened;
         let given = consumers
             .iter()
             .filter(|consumer| !consumer.row.task.is_paused);
@@ -166,7 +157,11 @@ impl Session {
         let temporary = replayed
             .iter()
             .flat_map(|filter| replay_filters(filter, consumers));
-        let link = Link::new(sender, facts.own_sources[0].clone(), temporary.collect());
+        let link = Link::new(
+            opened.sender,
+            facts.own_sources[0].clone(),
+            temporary.collect(),
+        );
         facts.port.set(&facts.client, Some(Ok(link.clone())));
 
         let read_backs = publishers
@@ -178,16 +173,16 @@ impl Session {
             publishing.map(|(publisher, replays)| publisher.run(&link, &facts.client, replays)),
         );
         consumers.iter_mut().for_each(Consumer::begin_replay);
-        let mut inbox = Inbox::new(receiver, consumers, read_backs, &facts.own_sources);
+        let mut inbox = Inbox::new(opened.receiver, consumers, read_backs, &facts.own_sources);
         let receiving = async {
             let mut steps = Subscribing {
                 inbox: &mut inbox,
                 facts,
-                has_identifiers,
-                session_s: expiry.as_secs(),
+                has_identifiers: opened.has_identifiers,
+                session_s: opened.expiry.as_secs(),
             };
             facts
-                .begin(&mut steps, is_resumed, &link, &replayed)
+                .begin(&mut steps, opened.is_resumed, &link, &replayed)
                 .await?;
             if has_begun() {
                 info!(broker = %facts.server, "the broker works again");
