@@ -144,7 +144,7 @@ fn expired_keys_in(
 }
 
 /// Returns a bag node and all its descendants.
-pub(super) fn whole(top: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
+pub(crate) fn whole(top: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
     [top]
         .into_iter()
         .chain(top.stored_walk().map(|visited| visited.node))

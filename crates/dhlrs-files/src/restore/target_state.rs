@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dhlrs_bag::{Bag, BagNode, Edit, Label, Name, Timestamp, Value, marks};
+use dhlrs_bag::{Bag, BagNode, Edit, Label, Timestamp, Value, marks};
 use dhlrs_node_core::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
@@ -167,9 +167,7 @@ impl Wanted {
                 }
             };
             let path = key.clone();
-            let attributes = [(Name::new(EXPIRES).map_err(unfit)?, expires)]
-                .into_iter()
-                .collect();
+            let attributes = marks::attribute(EXPIRES, expires);
             self.tree
                 .edit(Edit::SetAttributes { path, attributes })
                 .map_err(unfit)?;
