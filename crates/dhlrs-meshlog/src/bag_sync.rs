@@ -261,13 +261,10 @@ impl Showing {
             }
             Err(error) => Err(error),
         };
-        found.or_else(|error| {
-            if is_transient(&error) {
-                Err(error)
-            } else {
-                Ok(None)
-            }
-        })
+        match found {
+            Err(error) if !is_transient(&error) => Ok(None),
+            found => found,
+        }
     }
 
     /// Looks a field up in the store's history, which is read once for each catch-up.

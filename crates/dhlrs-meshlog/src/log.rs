@@ -298,16 +298,12 @@ impl Log {
     }
 
     fn continue_feed(&mut self, candidate: Candidate) -> bool {
-        let Candidate {
-            event,
-            lacks_signature,
-            place,
-        } = candidate;
+        let (event, place) = (candidate.event, candidate.place);
         let feed = self.feeds.get(&event.author);
         let must_be_signed = event.is_signed || feed.is_some_and(|feed| feed.is_signed);
         let has_room = feed.is_some() || self.feeds.len() < FEEDS_MAX || place.is_some();
         let fits = event.previous == feed.and_then(|feed| feed.last)
-            && !(must_be_signed && lacks_signature)
+            && !(must_be_signed && candidate.lacks_signature)
             && has_room;
         if fits {
             self.append(event, place);
@@ -348,10 +344,7 @@ impl Log {
 
     fn keep_early(&mut self, candidate: Candidate) -> bool {
         let key = (candidate.event.author.clone(), candidate.event.seq);
-        self.early_bytes -= self
-            .early
-            .remove(&key)
-            .map_or(0, |old| old.event.line.len());
+        self.remove_early(&key);
         let bytes = candidate.event.line.len();
         // Evict buffered events, so that a feed with a permanent gap cannot crowd out other feeds.
         while self.early.len() >= EARLY_EVENTS_MAX || self.early_bytes + bytes > EARLY_BYTES_MAX {
@@ -363,10 +356,7 @@ impl Log {
             let Some(other) = other.map(|(other, _)| other.clone()) else {
                 return false;
             };
-            self.early_bytes -= self
-                .early
-                .remove(&other)
-                .map_or(0, |old| old.event.line.len());
+            self.remove_early(&other);
         }
         self.early_bytes += bytes;
         self.early.insert(key, candidate);
@@ -377,11 +367,14 @@ impl Log {
     /// is already in the feed.
     fn take_early(&mut self, author: &str) -> Option<Candidate> {
         let (last, _) = self.end_of(author);
-        let [taken, next] =
-            [last, last + 1].map(|seq| self.early.remove(&(author.to_owned(), seq)));
-        let gone = taken.iter().chain(&next);
-        self.early_bytes -= gone.map(|own| own.event.line.len()).sum::<usize>();
-        next
+        self.remove_early(&(author.to_owned(), last));
+        self.remove_early(&(author.to_owned(), last + 1))
+    }
+
+    fn remove_early(&mut self, key: &(String, u64)) -> Option<Candidate> {
+        let old = self.early.remove(key)?;
+        self.early_bytes -= old.event.line.len();
+        Some(old)
     }
 
     /// Returns the sequence number and the id of a feed's last event.
