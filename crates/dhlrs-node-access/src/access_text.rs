@@ -90,6 +90,10 @@ impl AccessText {
         self.lines().filter(move |line| line.key == key)
     }
 
+    pub(crate) fn name_of(&self, key: PublicKey) -> Option<NodeName> {
+        self.of_key(key).find_map(|line| line.name.clone())
+    }
+
     /// Returns the time until the next invitation expires.
     pub(crate) fn time_to_expiry(&self) -> Duration {
         let now = wall_timestamp();
@@ -155,7 +159,7 @@ impl AccessText {
             Holder::Key(_, Some(name)) => {
                 self.check_free(name, key).map(|()| Some(name.clone()))?
             }
-            _ => self.of_key(key).find_map(|line| line.name.clone()),
+            _ => self.name_of(key),
         };
         let invited_until = self.of_key(key).find_map(|line| line.invited_until);
         self.push(key, name, invited_until, permits)?;
@@ -248,7 +252,7 @@ impl AccessText {
         old_key: PublicKey,
     ) -> Result<(), Refusal> {
         self.check_invited(invitation)?;
-        let name = self.of_key(invitation).find_map(|line| line.name.clone());
+        let name = self.name_of(invitation);
         for own in [key, old_key] {
             if self
                 .of_key(own)

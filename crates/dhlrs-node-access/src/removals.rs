@@ -40,13 +40,9 @@ impl RemovalNotes {
         noted.map_or(0, |noted| noted.count)
     }
 
-    fn lacks(&self, noted: &Removals) -> bool {
-        self.count(noted.key) < noted.count
-    }
-
     /// Raises the removal count of a key. A count never decreases.
     pub(crate) fn raise(&mut self, noted: Removals) {
-        if !self.lacks(&noted) {
+        if noted.count <= self.count(noted.key) {
             return;
         }
         let number = self.notes.last_key_value().map_or(0, |(last, _)| last + 1);

@@ -424,11 +424,7 @@ impl AccessAdmin {
             return grants.welcome(key, &lines).await.map(AdminReply::Welcome);
         }
         // An unused invitation learns only its name, so that a replica of another name can leave it unused.
-        let name = self
-            .rights()?
-            .text()
-            .of_key(key)
-            .find_map(|line| line.name.clone());
+        let name = self.rights()?.text().name_of(key);
         if name.is_none() && lines.is_empty() {
             let message = "the key has no line in the access file";
             return Err(Refusal::new(RefusalKind::Denied, message).into());
@@ -442,11 +438,7 @@ impl AccessAdmin {
 
     /// Returns the name under which an admin appears in log messages.
     fn name_of(&mut self, key: PublicKey) -> Result<String, Refusal> {
-        let name = self
-            .rights()?
-            .text()
-            .of_key(key)
-            .find_map(|line| line.name.clone());
+        let name = self.rights()?.text().name_of(key);
         Ok(name.map_or_else(|| format!("key {key}"), |name| format!("key {name}")))
     }
 

@@ -25,6 +25,7 @@ const PAUSE_FACTOR: u32 = 200;
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The upkeep of all stores of one node.
+#[derive(Default)]
 pub(crate) struct Upkeep {
     node_dir: PathBuf,
     /// The directory of the strong stores. `None`: the node is no member of a cluster.
@@ -59,9 +60,7 @@ impl Upkeep {
             node_dir,
             member_dir,
             keep,
-            clocks: BTreeMap::new(),
-            starts: BTreeMap::new(),
-            listing_time: Duration::ZERO,
+            ..Self::default()
         }
     }
 
