@@ -163,6 +163,9 @@ async fn an_admin_does_not_wait_for_the_queued_reads_of_a_scope() {
     let admin = Identity::load_or_create(tenants.world.path("identity")).unwrap();
     let admin = client(&tenants.node.url, admin).await;
     let user = client(&tenants.node.url, user()).await;
+    let read_as_admin = || admin.remote(&address).change_log("users").limit(1);
+    // Each queue has its own cache. Without this read, the admin's first replay would race that of the scope.
+    read_as_admin().timeout(patience).await.unwrap();
     let answered = Arc::new(AtomicUsize::new(0));
     let mut reads = tokio::task::JoinSet::new();
     for _ in 0..100 {
@@ -176,8 +179,8 @@ async fn an_admin_does_not_wait_for_the_queued_reads_of_a_scope() {
     }
     while reads.join_next().await.unwrap().unwrap() != Some(RefusalKind::Overloaded) {}
     let before = answered.load(Ordering::Relaxed);
-    let read = admin.remote(&address).change_log("users").limit(1);
-    assert_eq!(read.timeout(patience).await.unwrap().changes.len(), 1);
+    let page = read_as_admin().timeout(patience).await.unwrap();
+    assert_eq!(page.changes.len(), 1);
     // In the order of arrival, 64 would be ahead.
     assert!(answered.load(Ordering::Relaxed) - before < 32);
 }
