@@ -19,8 +19,8 @@ use tracing::warn;
 
 use crate::command::{Command, check_entry};
 use crate::event;
-use crate::losses::Loss;
 use crate::structured::check_subject;
+use crate::task::losses::Loss;
 use crate::task::{CHECK_EVERY, End, Ended, Progress, TopicTask};
 
 /// The maximum number of commands in flight.

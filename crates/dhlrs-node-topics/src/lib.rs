@@ -21,7 +21,6 @@ mod command;
 mod consuming;
 mod event;
 mod leader;
-mod losses;
 mod messages;
 mod migrate;
 mod plan;

@@ -1,5 +1,7 @@
 //! The state of one topic, and its entry in the status.
 
+pub(crate) mod losses;
+
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,7 +14,7 @@ use dhlrs_wire::{PartPhase, TopicStatus};
 use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::warn;
 
-use crate::losses::Losses;
+use crate::task::losses::Losses;
 
 /// How often the status of a busy topic is reported, in ms.
 pub(crate) const REPORT_INTERVAL_MS: u64 = 1_000;

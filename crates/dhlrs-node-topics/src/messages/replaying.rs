@@ -18,8 +18,8 @@ use super::filters::aliases;
 use super::inbox::{Inbox, REPLAY_ID, UNUSED};
 use super::storing::{Cause, Job, store};
 use super::subscribing::lasting;
-use crate::losses::Loss;
 use crate::task::End;
+use crate::task::losses::Loss;
 
 /// A replay has ended after a pause of this length. Some brokers send it in the background.
 const REPLAY_PAUSE: Duration = Duration::from_secs(2);

@@ -5,7 +5,7 @@ use dhlrs_node_core::internal::wall_timestamp;
 use dhlrs_wire::PartPhase;
 
 use crate::consuming::short;
-use crate::losses::Loss;
+use crate::task::losses::Loss;
 use crate::task::{End, Progress, TopicTask};
 
 const SHOWN_TOPIC_BYTES_MAX: usize = 200;

@@ -21,7 +21,7 @@ use super::row::Row;
 use super::saved::{SavedSessions, filters_key};
 use super::subscribing::{Subscribing, witness_prefix};
 use crate::leader::{STANDING_BY, next_lead, watch_lead};
-use crate::losses::Loss;
+use crate::task::losses::Loss;
 use crate::task::{End, Ended};
 
 /// A command ends the pause before the next connection, but not within this time.

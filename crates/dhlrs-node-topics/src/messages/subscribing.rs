@@ -19,8 +19,8 @@ use super::consumer::Consumer;
 use super::filters::below;
 use super::inbox::{Inbox, id_of};
 use super::session::SessionFacts;
-use crate::losses::Loss;
 use crate::task::End;
+use crate::task::losses::Loss;
 
 pub(super) struct Subscribing<'a, 'i> {
     pub(super) inbox: &'a mut Inbox<'i>,
