@@ -101,8 +101,7 @@ impl Table {
             return Err(cause);
         }
         let mut columns = Column::all(reader.columns().cloned().collect(), options)?;
-        let mut refusal = (options.replace && next.is_none())
-            .then(|| FormatError::new(Kind::Refused, "the file is empty below its header"));
+        let mut refusal = None;
         while let Some(read) = next {
             match read {
                 Ok(Record { line, rows }) => {

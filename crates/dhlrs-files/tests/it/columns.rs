@@ -398,12 +398,3 @@ async fn codes_and_stored_texts_keep_their_points_beside_decimal_commas() {
         assert_eq!(shown(&store, "t").await["a"]["code"], "100.200");
     }
 }
-
-#[tokio::test]
-async fn a_header_alone_replaces_nothing() {
-    let (_node, [store, _]) = both_kinds().await;
-    read(table(&store), "id,v\na,1\n").await;
-    let error = table(&store).replace().read(&b"id,v\n,\n"[..]).await;
-    assert!(error.unwrap_err().to_string().contains("empty"));
-    assert_eq!(rows(&store).await, "a,1");
-}
