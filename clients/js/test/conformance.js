@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
+import { inspect, isDeepStrictEqual } from "node:util";
 
 const WAIT_MS_MAX = 30_000;
 const POLL_MS = 20;
@@ -77,6 +77,6 @@ async function check(way, store, step) {
     const outcome = await way(on ?? store, call);
     const hasResult = "result" in outcome && (expect === undefined || isDeepStrictEqual(outcome.result, expect));
     if (error ? [error].flat().includes(outcome.kind) : hasResult) return outcome.result;
-    assert.ok(wait && performance.now() < deadline, `${store}: ${JSON.stringify(step)} gives ${JSON.stringify(outcome)}`);
+    assert.ok(wait && performance.now() < deadline, `${store}: ${JSON.stringify(step)} gives ${inspect(outcome, { depth: null })}`);
   }
 }

@@ -72,8 +72,8 @@ def each(value):
 
 
 def is_same(first, second):
-    """Unlike `==`, tells 1 from 1.0 and `True`."""
-    return json.dumps(first, sort_keys=True) == json.dumps(second, sort_keys=True)
+    """Unlike `==`, tells 1 from 1.0 and `True`. A lagging mirror may still have a `Decimal`."""
+    return json.dumps(first, sort_keys=True, default=repr) == json.dumps(second, sort_keys=True)
 
 
 class Conformance(unittest.TestCase):
