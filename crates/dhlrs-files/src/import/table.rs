@@ -287,8 +287,9 @@ impl Column {
         let may_group = numbers.has_decimal_comma && matches!(self.commas, Commas::Possible(..));
         match &mut self.choice {
             Choice::Exact if !written.is_empty() => {
-                let plain = written.replace(|c: char| may_group && c == '.', "");
-                self.types.retain(|own| numbers.prints_back(&plain, *own));
+                let ungrouped = may_group.then(|| written.replace('.', ""));
+                let plain = ungrouped.as_deref().unwrap_or(written);
+                self.types.retain(|own| numbers.prints_back(plain, *own));
             }
             _ if cell.is_empty() => return Ok(()),
             Choice::Detected(misfits) => {
