@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use dhlrs_bag::Edit;
+use dhlrs_bag::document::{Action, Document};
 use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
 use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_storage::MemoryVfs;
@@ -57,6 +59,18 @@ async fn defaults_wait_for_the_first_sync_also_after_a_restart() {
         value(&store(&node, "laptop"), "theme").await,
         Some("dark".into())
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_save_with_a_null_base_waits_for_the_first_sync() {
+    let mesh = Mesh::default();
+    let laptop = start(replica(&mesh, "laptop").connect("memory://hub")).await;
+    let (base, value) = (Document::NULL, Document::Scalar("light".into()));
+    let save = Edit::document("theme".parse().unwrap(), Action::Save { base, value });
+    let saved = store(&laptop, "laptop")
+        .transaction(vec![save.into()])
+        .await;
+    assert_eq!(saved.unwrap_err().refusal(), Some(RefusalKind::Unavailable));
 }
 
 #[tokio::test(start_paused = true)]

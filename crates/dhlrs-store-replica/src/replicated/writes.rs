@@ -1,6 +1,6 @@
 //! The steps of a write at a replica: planning its events, writing them, and signing them with their commit group.
 
-use dhlrs_bag::document::{Action, ImportMode};
+use dhlrs_bag::document::{Action, Document, ImportMode};
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{Payload, Run};
@@ -231,5 +231,6 @@ impl Replicated {
 fn needs_missing(step: &GuardedEdit) -> bool {
     step.precondition == Some(Precondition::Missing)
         || matches!(&step.edit, Edit::Document { action, .. }
-            if matches!(&**action, Action::Import(part) if part.rules.mode == ImportMode::IfMissing))
+            if matches!(&**action, Action::Import(part) if part.rules.mode == ImportMode::IfMissing)
+                || matches!(&**action, Action::Save { base, .. } if *base == Document::NULL))
 }
