@@ -214,10 +214,18 @@ fn items(
         }
     }
     // Either item of a swap may be the one that was moved, so a move of the other writer must not undo the swap.
+    // Nor may the merge undo an order that both writers have chosen.
     let mut pairs = saved.ids.array_windows().chain(stored.ids.array_windows());
     if pairs.any(|[first, second]| {
         let next = base.index(second).map(|at| at + 1);
-        next.is_some() && next == base.index(first) && places.get(first) > places.get(second)
+        let precedes = |list: &Items<'_>| {
+            list.index(first)
+                .is_some_and(|at| Some(at) < list.index(second))
+        };
+        let is_shared = next < base.index(first) && precedes(saved) && precedes(stored);
+        next.is_some()
+            && (next == base.index(first) || is_shared)
+            && places.get(first) > places.get(second)
     }) {
         return Err(outdated(path, true));
     }
