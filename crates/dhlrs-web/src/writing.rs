@@ -60,7 +60,13 @@ impl Writer<'_> {
         let Edit::Document { path, action } = edit else {
             return Err(Failure::unexpected());
         };
-        let rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
+        let mut rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
+        if rows.is_empty()
+            && let Some(part) = Part::placeholder(path, action, None)
+        {
+            self.send_part(part).await?;
+            rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
+        }
         let (path, content, attributes) = match contents(rows)?.pop() {
             Some((top, content)) => (top.name.parse()?, Some(content), top.attributes),
             None => (path.clone(), None, Attributes::new()),

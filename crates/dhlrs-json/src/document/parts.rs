@@ -2,7 +2,8 @@
 
 use std::fmt::Display;
 
-use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Row};
+use dhlrs_bag::document::{Action, Document, Members, Placement};
+use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Precondition, Row};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Refusal, RefusalKind, WriteOutcome};
 
@@ -18,6 +19,35 @@ pub struct Part {
     pub is_atomic: bool,
     /// Whether the part replaces the old content, and so takes the options of the call.
     pub is_first: bool,
+}
+
+impl Part {
+    /// Returns the write that creates the missing bag node of a large `set` as an empty object. The other parts are
+    /// literal, so only this one lets the store append to a list, or refuse a removed item. `None`: the action is no `set`.
+    #[must_use]
+    pub fn placeholder(
+        path: &Path<'static>,
+        action: &Action,
+        precondition: Option<Precondition>,
+    ) -> Option<Self> {
+        let Action::Set(_, placement) = action else {
+            return None;
+        };
+        // At another position, the path of an appended item would name another item.
+        let placement = Placement {
+            position: None,
+            ..placement.clone()
+        };
+        let empty = Action::Set(Document::Object(Members::default()), placement);
+        let mut step = GuardedEdit::from(Edit::document(path.clone(), empty));
+        step.precondition = precondition;
+        Some(Self {
+            edits: vec![step],
+            extras: Vec::new(),
+            is_atomic: true,
+            is_first: true,
+        })
+    }
 }
 
 /// Writes edits that end in one large `set` of `path`: first with an empty bag, then the content, and last the `extras`.

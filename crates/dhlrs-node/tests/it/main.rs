@@ -31,6 +31,7 @@ mod merging;
 mod mesh;
 mod new_replicas;
 mod once;
+mod parts;
 mod power;
 mod remote;
 mod resolvers;

@@ -170,8 +170,19 @@ pub(super) async fn write_large(
     envelope.precondition = step.precondition;
     let rewrite = Rewrite::new(envelope, path, View::Stored);
     if rewrite.envelope.may_split && matches!(**action, Action::Set(..)) {
-        let found = rewrite.read().await?;
-        let edits = found.copy()?.plan(path, action, label_seed())?;
+        let mut condition = step.precondition;
+        let mut found = rewrite.read().await?;
+        // The first plan refuses an invalid document before anything is written.
+        let mut edits = found.copy()?.plan(path, action, label_seed())?;
+        if found.content.is_none()
+            && let Some(part) = Part::placeholder(path, action, condition.take())
+        {
+            send_part(&rewrite.envelope, part).await?;
+            found = rewrite.read().await?;
+            edits = found.copy()?.plan(path, action, label_seed())?;
+        }
+        let condition = condition.unwrap_or(Precondition::Present);
+        edits.insert(0, check_edit(&found.path, condition));
         return send_parts(&rewrite.envelope, &found.path, edits, Vec::new()).await;
     }
     let written = rewrite.run(|found, seed| Ok(Some(found.copy()?.plan(path, action, seed)?)));
@@ -223,14 +234,15 @@ async fn send_parts(
     edits: Vec<GuardedEdit>,
     extras: Vec<Extra>,
 ) -> Result<WriteOutcome, Error> {
-    let send = |part: Part| {
-        let mut envelope = envelope.clone();
-        // A retry must write all parts again, so no part may use an idempotency key.
-        let is_kept =
-            |extra: &Extra| part.is_first && !matches!(extra, Extra::Once(_) | Extra::Series(_));
-        envelope.write.extras.retain(is_kept);
-        envelope.write.extras.extend(part.extras);
-        envelope.send_in_turn(part.edits, part.is_atomic)
-    };
-    write_in_parts(path, edits, extras, send).await
+    write_in_parts(path, edits, extras, |part| send_part(envelope, part)).await
+}
+
+async fn send_part(envelope: &Envelope, part: Part) -> Result<WriteOutcome, Error> {
+    let mut envelope = envelope.clone();
+    // A retry must write all parts again, so no part may use an idempotency key.
+    let is_kept =
+        |extra: &Extra| part.is_first && !matches!(extra, Extra::Once(_) | Extra::Series(_));
+    envelope.write.extras.retain(is_kept);
+    envelope.write.extras.extend(part.extras);
+    envelope.send_in_turn(part.edits, part.is_atomic).await
 }
