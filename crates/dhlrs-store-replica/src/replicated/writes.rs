@@ -12,7 +12,7 @@ use dhlrs_store_core::state::head::Head;
 use dhlrs_store_core::write::apply::Decided;
 use dhlrs_store_core::write::order::Ordered;
 use dhlrs_store_core::write::size_limit::Room;
-use dhlrs_wire::{Intent, Refusal, RefusalCause, RefusalKind};
+use dhlrs_wire::{Intent, Refusal, RefusalCause, RefusalKind, WriteOrigin};
 
 use crate::first_catch_up::note_caught_up;
 use crate::plan::{Plan, Planner};
@@ -91,9 +91,10 @@ impl Replicated {
             caller_bytes,
             saved_behind,
         } = planner.plan(&self.replica, cx.state)?;
-        // After a Clear, a concurrent increment would bring back all earlier increments of its writer.
+        // After a Clear, a concurrent increment would bring back all earlier increments of its writer. A forward is
+        // exempt, because its retry would remove and rewrite the bag as well.
         if let Some(bag) = replacements.cleared_shares.first()
-            && planner.intent.is_of_caller()
+            && planner.intent.origin() != WriteOrigin::Forward
             && !WriteFault::BagCleared.is_planted()
         {
             let message = format!(

@@ -1,6 +1,6 @@
 //! A replica writes a branch that replaces a bag as their difference.
 
-use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, Value};
+use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, SubscriberId, Value};
 use dhlrs_feed::{Capability, Operations};
 use dhlrs_store::{Forward, content_from_json};
 use dhlrs_wire::{Extra, RefusalKind, Request};
@@ -190,6 +190,28 @@ fn a_write_in_parts_is_refused_over_a_counter() {
     assert_eq!(refusal.kind(), RefusalKind::TooLarge);
     mesh.nodes[0].add("van.trips", 3).unwrap();
     assert_all_show(&mut mesh, r#"{"van":{"driver":"a","fuel":9,"trips":43}}"#);
+}
+
+#[test]
+fn a_rule_or_a_topic_cannot_clear_a_bag_with_merged_values() {
+    for (cause, extras) in [
+        (vec![SubscriberId([1; 16])], Vec::new()),
+        (Vec::new(), vec![Extra::FromTopic]),
+    ] {
+        let mut node = Mesh::of(1).nodes.remove(0);
+        node.bind("list.*.top", "max");
+        node.set(
+            "list",
+            json(r#"[{"van":"a","top":90},{"van":"b","top":50}]"#),
+        );
+        let shifted = set("list", json(r#"[{"van":"b","top":50}]"#));
+        let mut save = intent([0; 16], 0, vec![shifted]);
+        save.cause = cause;
+        let id = node.write_with(local(), save, extras);
+        let refusal = node.answer(id).unwrap().unwrap_err();
+        assert_eq!(refusal.kind(), RefusalKind::TooLarge);
+        assert_eq!(node.shown("list.0.top").as_deref(), Some("90"));
+    }
 }
 
 /// An owned store that forwards all of its tree.
