@@ -146,6 +146,31 @@ async fn a_follower_that_has_slept_through_a_restart_gets_the_newest_value() {
 }
 
 #[tokio::test]
+async fn a_follower_reads_a_resolved_value_again_after_an_outage() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let builder = |answer: i64| {
+        let resolve = move |_| async move { Ok(Content::Value(answer.into())) };
+        mesh.durable("far", &disk)
+            .resolver("answer", ResolverOptions::default(), resolve)
+    };
+    let far = start(builder(1)).await;
+    let resolver = ResolverRef::new(Name::new("answer").unwrap());
+    store(&far, "far")
+        .set_resolver("lazy", Some(resolver))
+        .await
+        .unwrap();
+    let near = join(mesh.node("near"), &["far"]).await;
+    let mut lazy = store(&near, "far").follow::<i64>("lazy").await.unwrap();
+    assert_eq!(next(&mut lazy).await, Some(1));
+    // The follower takes the event of its own read.
+    let repeated = timeout(Duration::from_millis(200), lazy.next()).await;
+    assert!(repeated.is_err());
+    drop(far);
+    let _far = start_again(|| builder(2)).await;
+    assert_eq!(next(&mut lazy).await, Some(2));
+}
+
+#[tokio::test]
 async fn a_store_that_is_not_there_is_refused_at_once() {
     let node = start(Mesh::default().node("here")).await;
     let refused = store(&node, "here").follow::<i64>("n").await.unwrap_err();

@@ -113,8 +113,8 @@ impl<T: DeserializeOwned + PartialEq> IntoFuture for FollowBuilder<T> {
 
 /// A [`Stream`] of the value at a path, now and after each change. Drop the stream to cancel it.
 ///
-/// - The stream never misses the newest stored or derived value, but may skip values in between. A slow reader costs
-///   the store no memory. Answers of resolvers are not kept, so answers produced while the link is down are missed.
+/// - The stream never misses the newest value, but may skip values in between. A slow reader costs the store no
+///   memory.
 /// - It never yields the same value or error twice in a row.
 /// - It continues after a lost link and after a restart of the store's process. Meanwhile it yields nothing, and logs a
 ///   warning if a request fails.
@@ -221,11 +221,12 @@ impl Follower {
     {
         let mut is_resolved = false;
         if let Some(watch) = self.watch.as_mut().filter(|_| self.is_read) {
-            is_resolved = watch
-                .next()
-                .await
-                .is_some_and(|event| is_of_resolver(&event));
+            let event = watch.next().await;
+            is_resolved = event.as_ref().is_some_and(is_of_resolver);
             self.watch = None;
+            if matches!(event, Some(WatchEvent::Ended(_))) {
+                self.await_store().await;
+            }
         }
         if self.retry_ms > 0 {
             sleep(Duration::from_millis(self.retry_ms)).await;
@@ -247,6 +248,16 @@ impl Follower {
             }
         }
         Some(read)
+    }
+
+    /// Waits until a new watch has begun, or has been refused for good.
+    async fn await_store(&mut self) {
+        loop {
+            sleep(self.retry_delay.advance()).await;
+            if !self.watch().await.is_err_and(|error| passes(&error)) {
+                return;
+            }
+        }
     }
 
     /// Like [`next`](Self::next), but waits out transient errors, with one warning.
@@ -316,6 +327,8 @@ impl Follower {
             .handle
             .watch(around)
             .covering_positions(true)
+            // A resumed watch would lack the answers of resolvers, which the store does not keep.
+            .ends_if_away(true)
             .credit(1)
             .timeout(self.timeout);
         (self.watch, self.is_read) = (Some(watch.await?), false);
