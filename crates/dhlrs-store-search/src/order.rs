@@ -123,13 +123,13 @@ pub(crate) fn label_of(step: &Step<'_>) -> String {
     }
 }
 
-/// Shortens a string to the part that a sort compares.
+/// Shortens a string to the part that a sort compares. A character on the limit stays, or its string would sort too early.
 pub(crate) fn cut_text(value: &mut Value) {
     if let Some(text) = value
         .as_text()
         .filter(|text| text.len() > SORT_TEXT_BYTES_MAX)
     {
-        *value = text[..text.floor_char_boundary(SORT_TEXT_BYTES_MAX)].into();
+        *value = text[..text.ceil_char_boundary(SORT_TEXT_BYTES_MAX)].into();
     }
 }
 

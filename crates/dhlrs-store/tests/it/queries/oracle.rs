@@ -45,10 +45,10 @@ static VALUES: LazyLock<Vec<Ranked>> = LazyLock::new(|| {
         (Timestamp::from_ns(2).into(), Kind::Time, Some(0), 0),
         ("10".into(), Kind::Text, Some(0), 0),
         ("2".into(), Kind::Text, Some(1), 1),
-        // A sort compares the whole characters in the first 500 bytes.
+        // A sort compares the characters that begin in the first 500 bytes.
         (long("aa"), Kind::Text, Some(2), 3),
         (long("ab"), Kind::Text, Some(3), 3),
-        (long("é"), Kind::Text, Some(4), 2),
+        (long("é"), Kind::Text, Some(4), 4),
         ("z".into(), Kind::Text, Some(5), 5),
         (list(1), Kind::List, Some(0), 0),
         (list(2), Kind::List, Some(1), 1),
