@@ -1,18 +1,17 @@
 //! The calls that write a store.
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Label, Position, Precondition};
-use dhlrs_document::{LabelSeed, StoredCopy};
+use dhlrs_document::LabelSeed;
 use dhlrs_engine::Write;
 use dhlrs_json::document::{
-    Action, Document, Part, Settlement, Steps, position_of, write_in_parts,
+    Action, Document, Part, Settlement, Steps, position_of, set_in_parts, write_in_parts,
 };
 use dhlrs_json::{
     FoundConflict, amount_from_json, check_edit, parse_path, parse_save, placed_members, sum_member,
 };
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    Drafts, DraftsRequest, Extra, Note, Once, Receipt, Refusal, RefusalKind, Reply, Request,
-    WriteOutcome,
+    Drafts, DraftsRequest, Extra, Note, Once, Receipt, RefusalKind, Reply, Request, WriteOutcome,
 };
 use serde_json::value::RawValue;
 
@@ -60,27 +59,20 @@ impl Writer<'_> {
         let Edit::Document { path, action } = edit else {
             return Err(Failure::unexpected());
         };
-        let mut rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
-        if rows.is_empty()
-            && let Some(part) = Part::placeholder(path, action, None)
-        {
-            self.send_part(part).await?;
-            rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
-        }
-        let (path, content, attributes) = match contents(rows)?.pop() {
-            Some((top, content)) => (top.name.parse()?, Some(content), top.attributes),
-            None => (path.clone(), None, Attributes::new()),
+        let read = || async {
+            let rows = self.store.read(read_of(path, u16::MAX)).await?.rows;
+            Ok(match contents(rows)?.pop() {
+                Some((top, content)) => (top.name.parse()?, Some(content), top.attributes),
+                None => (path.clone(), None, Attributes::new()),
+            })
         };
         let seed = self.store.shared.with(|process| LabelSeed {
             write: process.new_label().into_bytes(),
             wall_ms: process.now.wall_ms,
             process: "",
         });
-        let copy = StoredCopy::new(path.clone(), content, attributes);
-        let edits = copy
-            .and_then(|copy| copy.plan(edit.path(), action, seed))
-            .map_err(Refusal::from)?;
-        write_in_parts(&path, edits, Vec::new(), |part| self.send_part(part)).await
+        let send = |part| self.send_part(part);
+        set_in_parts((path, action), None, seed, read, send).await
     }
 
     pub(crate) async fn patch(self) -> Result<Instruction> {

@@ -3,7 +3,8 @@
 use std::fmt::Display;
 
 use dhlrs_bag::document::{Action, Document, Members, Placement};
-use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Precondition, Row};
+use dhlrs_bag::{Attributes, Bag, Branch, Content, Edit, GuardedEdit, Precondition, Row, Value};
+use dhlrs_document::{LabelSeed, StoredCopy, check_edit};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Refusal, RefusalKind, WriteOutcome};
 
@@ -21,33 +22,55 @@ pub struct Part {
     pub is_first: bool,
 }
 
-impl Part {
-    /// Returns the write that creates the missing bag node of a large `set` as an empty object. The other parts are
-    /// literal, so only this one lets the store append to a list, or refuse a removed item. `None`: the action is no `set`.
-    #[must_use]
-    pub fn placeholder(
-        path: &Path<'static>,
-        action: &Action,
-        precondition: Option<Precondition>,
-    ) -> Option<Self> {
-        let Action::Set(_, placement) = action else {
-            return None;
-        };
+/// Writes a large `set` of `path`. `read` returns the stored path, content and attributes of its bag node. The first write
+/// checks `condition`.
+pub async fn set_in_parts<
+    E: From<Refusal> + Display,
+    R: Future<Output = Result<(Path<'static>, Option<Content>, Attributes), E>>,
+    F: Future<Output = Result<WriteOutcome, E>>,
+>(
+    (path, action): (&Path<'static>, &Action),
+    mut condition: Option<Precondition>,
+    seed: LabelSeed<'_>,
+    read: impl Fn() -> R,
+    send: impl Fn(Part) -> F,
+) -> Result<WriteOutcome, E> {
+    let plan = |(stored, content, attributes): (Path<'static>, _, _)| {
+        let copy = StoredCopy::new(stored.clone(), content, attributes)?;
+        Ok::<_, Refusal>((stored, copy.plan(path, action, seed)?))
+    };
+    let found = read().await?;
+    let is_container = matches!(
+        found.1,
+        Some(Content::Branch(_) | Content::Value(Value::List(_)))
+    );
+    let (mut stored, mut edits) = plan(found)?;
+    // The parts are literal. So once the document has proved valid, the store puts an empty object in its place by the usual
+    // rules: it appends to a list, spreads a list of scalars, or refuses a removed item.
+    if let Action::Set(_, placement) = action
+        && !is_container
+        && !split(&mut edits)?.is_empty()
+    {
         // At another position, the path of an appended item would name another item.
         let placement = Placement {
             position: None,
             ..placement.clone()
         };
         let empty = Action::Set(Document::Object(Members::default()), placement);
-        let mut step = GuardedEdit::from(Edit::document(path.clone(), empty));
-        step.precondition = precondition;
-        Some(Self {
-            edits: vec![step],
+        let placeholder = Part {
+            edits: vec![GuardedEdit {
+                edit: Edit::document(path.clone(), empty),
+                precondition: condition.take(),
+            }],
             extras: Vec::new(),
             is_atomic: true,
             is_first: true,
-        })
+        };
+        send(placeholder).await?;
+        (stored, edits) = plan(read().await?)?;
     }
+    edits.splice(..0, condition.map(|own| check_edit(&stored, own)));
+    write_in_parts(&stored, edits, Vec::new(), send).await
 }
 
 /// Writes edits that end in one large `set` of `path`: first with an empty bag, then the content, and last the `extras`.

@@ -50,6 +50,27 @@ async fn a_large_document_keeps_the_rules_of_lists() {
 
         set("list.1").await.unwrap();
         assert_eq!(read(&here, "list").await, Some(json!([{"id": 2}, large()])));
+
+        let scalars = saving(&json!([1, 2]));
+        here.set_document(path("flat"), scalars).await.unwrap();
+        set("flat.0").if_present().await.unwrap();
+        assert_eq!(read(&here, "flat").await, Some(json!([large(), 2])));
+    }
+}
+
+#[tokio::test]
+async fn an_invalid_document_leaves_nothing() {
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    here.set("old", 1).await.unwrap();
+    let oversized = json!({"a": "x".repeat(700_000), "b": "y".repeat(700_000)});
+    for (at, stays) in [("new", None), ("old", Some(json!(1)))] {
+        let set = here.set_document(path(at), saving(&oversized)).parts(true);
+        assert_eq!(
+            set.await.unwrap_err().refusal(),
+            Some(RefusalKind::TooLarge)
+        );
+        assert_eq!(read(&here, at).await, stays);
     }
 }
 

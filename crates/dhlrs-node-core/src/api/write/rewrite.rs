@@ -6,11 +6,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use dhlrs_bag::document::Action;
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_document::{LabelSeed, check_edit};
+use dhlrs_json::document::{Part, set_in_parts};
 #[cfg(feature = "replicated")]
-use dhlrs_json::document::Settlement;
-use dhlrs_json::document::{Part, write_in_parts};
+use dhlrs_json::document::{Settlement, write_in_parts};
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, RefusalKind, View, WriteOutcome};
+use dhlrs_wire::{Extra, RefusalKind, View, WriteOutcome};
 use tokio::time::Instant;
 
 use crate::api::typed::structs::Found;
@@ -170,20 +170,12 @@ pub(super) async fn write_large(
     envelope.precondition = step.precondition;
     let rewrite = Rewrite::new(envelope, path, View::Stored);
     if rewrite.envelope.may_split && matches!(**action, Action::Set(..)) {
-        let mut condition = step.precondition;
-        let mut found = rewrite.read().await?;
-        // The first plan refuses an invalid document before anything is written.
-        let mut edits = found.copy()?.plan(path, action, label_seed())?;
-        if found.content.is_none()
-            && let Some(part) = Part::placeholder(path, action, condition.take())
-        {
-            send_part(&rewrite.envelope, part).await?;
-            found = rewrite.read().await?;
-            edits = found.copy()?.plan(path, action, label_seed())?;
-        }
-        let condition = condition.unwrap_or(Precondition::Present);
-        edits.insert(0, check_edit(&found.path, condition));
-        return send_parts(&rewrite.envelope, &found.path, edits, Vec::new()).await;
+        let read = || async {
+            let found = rewrite.read().await?;
+            Ok((found.path, found.content, found.attributes))
+        };
+        let send = |part| send_part(&rewrite.envelope, part);
+        return set_in_parts((path, action), step.precondition, label_seed(), read, send).await;
     }
     let written = rewrite.run(|found, seed| Ok(Some(found.copy()?.plan(path, action, seed)?)));
     written.await?.ok_or_else(Error::unexpected)
@@ -215,7 +207,7 @@ pub(super) async fn settle(
     whole.write.extras.extend(extras.clone());
     let written = match whole.send_in_turn(edits.clone(), true).await {
         Err(error) if error.refusal() == Some(RefusalKind::TooLarge) => {
-            send_parts(&envelope, path, edits, extras).await
+            write_in_parts(path, edits, extras, |part| send_part(&envelope, part)).await
         }
         written => written,
     };
@@ -224,17 +216,8 @@ pub(super) async fn settle(
         let explained = settlement.explain(error.edit().filter(|_| is_failed));
         explained.map_or_else(|| error.without_edit(), Error::from)
     })?;
-    Note::merge(&mut outcome.notes, settlement.note);
+    dhlrs_wire::Note::merge(&mut outcome.notes, settlement.note);
     Ok(outcome)
-}
-
-async fn send_parts(
-    envelope: &Envelope,
-    path: &Path<'static>,
-    edits: Vec<GuardedEdit>,
-    extras: Vec<Extra>,
-) -> Result<WriteOutcome, Error> {
-    write_in_parts(path, edits, extras, |part| send_part(envelope, part)).await
 }
 
 async fn send_part(envelope: &Envelope, part: Part) -> Result<WriteOutcome, Error> {
