@@ -172,6 +172,8 @@ test("an unfinished form belongs to one tab, and outlasts that tab", async (t) =
   for (const [page, answers, photos] of [[first, ["Dam", "1", ""], 1], [second, ["Mill", "2", ""], 0]]) {
     await page.goto(`${phone.origin}/app/empty.html`);
     await page.goBack();
+    // Firefox reports a download that a reload cuts short as an error of the page.
+    await shows(page, "#status", /Connected/);
     await page.reload();
     assert.deepEqual([await answersOf(page), await page.getByLabel("Chosen photo").count()], [answers, photos]);
   }
