@@ -27,14 +27,12 @@ type Compute = Box<dyn Fn(&Inputs<'_>) -> Result<Content, DeriveError> + Send>;
 /// and must not block. If it fails or panics, the value is Null, and the store reports the failure once.
 ///
 /// ```
-/// use dhlrs_bag::Value;
-/// use dhlrs_store::Derived;
-///
+/// # use dhlrs_store_core::config::derived::{DefinitionError, Derived};
 /// let total = Derived::new("total", ["orders.*.price"], |inputs| {
 ///     Ok(inputs.values().filter_map(|(_, price)| price.as_int()).sum::<i64>())
 /// })?;
 /// assert_eq!(total.path().as_str(), "total");
-/// # Ok::<(), dhlrs_store::DefinitionError>(())
+/// # Ok::<(), DefinitionError>(())
 /// ```
 pub struct Derived {
     // Invariant: labels only, not the root, no query.
