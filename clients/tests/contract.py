@@ -24,8 +24,8 @@ from serving import Node, wait_until
 EXAMPLES_PER_OPERATION = 60
 COMMAND_S_MAX = 900
 REQUEST_S_MAX = 60
-# Files and the WebSocket, where random requests would only get errors.
-STATIC_URLS = r"^/(page/|app/|link|v2/socket|openapi)"
+# Files, WebSockets and the signed sign-in of replicas, where random requests only get errors.
+STATIC_URLS = r"^/(page/|app/|link|v2/socket|v2/replicas|openapi)"
 
 RULES = """\
 fact Order(total: number) at "main/orders.{order}"
